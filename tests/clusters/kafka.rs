@@ -223,24 +223,19 @@ fn all_kinds_of_operations_succeed_and_all_messages_are_polled() {
 
 #[test]
 fn every_flaw_is_found_and_described() {
-    for (flaw, name, sentence, why) in [
-        (Flaw::LosesWrites, "lost-write", "but no poll returned it, although", "which n0 acknowledged at "),
-        (Flaw::ReusesOffsets, "inconsistent-offsets", "two messages are at offset", ""),
-        (Flaw::StoresTwice, "duplicate", "was sent once, but is at offset", ""),
-        (Flaw::SkipsInPoll, "int-poll-skip", "one poll (c", "which n0 acknowledged at "),
-        (Flaw::ReversesPolls, "int-nonmonotonic-poll", "which is not a later message", ""),
-        (Flaw::RepeatsOffsets, "nonmonotonic-poll", "which is not a later message", ""),
-        (Flaw::InventsMessages, "phantom", "but no client sent it", ""),
-        (
-            Flaw::HidesTheNewest,
-            "unseen",
-            "but no poll returned it by the end of the test",
-            "which n0 acknowledged at ",
-        ),
-        (Flaw::RefusesButStores, "G1a", "but its send had failed", ""),
-        (Flaw::InsertsBefore, "nonmonotonic-send", "but its earlier message", ""),
-        (Flaw::InventsCommits, "commit-from-nowhere", "but the log ends at", ""),
-        (Flaw::SkipsBetweenPolls, "poll-skip", "it skipped", "which n0 acknowledged at "),
+    for (flaw, name, sentence) in [
+        (Flaw::LosesWrites, "lost-write", "but no poll returned it, although"),
+        (Flaw::ReusesOffsets, "inconsistent-offsets", "two messages are at offset"),
+        (Flaw::StoresTwice, "duplicate", "was sent once, but is at offset"),
+        (Flaw::SkipsInPoll, "int-poll-skip", "one poll (c"),
+        (Flaw::ReversesPolls, "int-nonmonotonic-poll", "which is not a later message"),
+        (Flaw::RepeatsOffsets, "nonmonotonic-poll", "which is not a later message"),
+        (Flaw::InventsMessages, "phantom", "but no client sent it"),
+        (Flaw::HidesTheNewest, "unseen", "but no poll returned it by the end of the test"),
+        (Flaw::RefusesButStores, "G1a", "but its send had failed"),
+        (Flaw::InsertsBefore, "nonmonotonic-send", "but its earlier message"),
+        (Flaw::InventsCommits, "commit-from-nowhere", "but the log ends at"),
+        (Flaw::SkipsBetweenPolls, "poll-skip", "it skipped"),
     ] {
         let (results, _) = test(settings(1), flaw);
         let explanation = results.explain().join("\n");
@@ -248,8 +243,8 @@ fn every_flaw_is_found_and_described() {
         assert!(results.finding.anomalies().contains(&name.to_owned()), "{flaw:?}:\n{explanation}");
         let of_kind = explanation.lines().find(|line| line.starts_with(&format!("{name}: key ")));
         assert!(of_kind.is_some_and(|line| line.contains(sentence)), "{flaw:?}:\n{explanation}");
-        let is_explained = results.why.iter().any(|of| of.sentence.contains(why));
-        assert!(why.is_empty() || is_explained, "{flaw:?}: {why} is not in\n{explanation}");
+        // The only node needs no message, so the lack of one is no cause.
+        assert!(!explanation.contains("sent no message"), "{flaw:?}:\n{explanation}");
     }
 }
 

@@ -21,15 +21,13 @@ pub(super) struct Brief {
     printed: usize,
     /// The first task that is not passed, and its next step.
     first_help: Option<(String, String)>,
-    /// The hints of a built-in suite repeat the next step of the usual finding.
-    is_built_in: bool,
 }
 
 impl Brief {
-    pub(super) fn new(screen: Screen, tasks: usize, is_built_in: bool) -> Self {
+    pub(super) fn new(screen: Screen, tasks: usize) -> Self {
         let room = screen.rows().saturating_sub(tasks + 1);
         let empty = screen.clone().with_rows(room.max(ROWS_MIN));
-        Self { empty, table: screen, room, printed: 0, first_help: None, is_built_in }
+        Self { empty, table: screen, room, printed: 0, first_help: None }
     }
 
     /// Adds a task to the table. Returns its summary, or no lines if it is passed.
@@ -51,10 +49,8 @@ impl Brief {
         screen.verdict(&format!("{name}{seed}: "), verdict, word, "");
         add_lines(&mut screen, &lines);
         let help = lines.first(Kind::Help);
-        match graded.hint() {
-            Some(hint) if help.is_none() => screen.prose(Rank::Always, "hint", hint),
-            Some(hint) if !self.is_built_in => screen.prose(Rank::Evidence, "hint", hint),
-            _ => {}
+        if let Some(hint) = graded.hint() {
+            screen.prose(Rank::Always, "hint", hint);
         }
         if let Some(command) = &graded.command {
             screen.verbatim(Rank::Always, REPEAT, command);

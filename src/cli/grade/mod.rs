@@ -33,7 +33,6 @@ use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print
 use crate::cli::print::text::Text;
 use crate::cli::store::{Store, clean};
 use crate::workbench::checker::Verdict;
-use crate::workbench::grade::BUILT_IN;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
@@ -126,8 +125,7 @@ fn fill<'a>(table: &mut Table<'a>, grader: &Grader<'_>, submissions: &[Submissio
         submissions.iter().map(|submission| submission.name.chars().count()).max().unwrap_or_default();
 
     let screen = Screen::of_stdout(args.verbose).filter(|_| args.submissions.is_none());
-    let is_built_in = BUILT_IN.iter().any(|(name, _)| *name == args.suite_name());
-    let mut brief = screen.map(|screen| Brief::new(screen, tasks.len(), is_built_in));
+    let mut brief = screen.map(|screen| Brief::new(screen, tasks.len()));
 
     let mut cells = Vec::new();
     grade_in_order(grader, submissions, tasks, |graded| {

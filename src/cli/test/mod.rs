@@ -70,7 +70,7 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
 
         let status = runner.run(job)?;
         if status != 0 {
-            if check_signal().is_ok() {
+            if runner.has_missed_limit && !task.hint.is_empty() && check_signal().is_ok() {
                 runner.show(&Text::from_line(format_args!("hint: {}", task.hint)))?;
             }
             return Ok(status);

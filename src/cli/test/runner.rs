@@ -40,6 +40,8 @@ pub(super) struct Runner<'a> {
     pub(super) store: Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
+    /// Whether the last test was valid, but has failed its task.
+    pub(super) has_missed_limit: bool,
 }
 
 /// A test that has ended.
@@ -54,7 +56,13 @@ struct Ended {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new() }
+        Self {
+            args,
+            line,
+            store: Store::new(&args.output.store.path),
+            cases: Vec::new(),
+            has_missed_limit: false,
+        }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -74,6 +82,7 @@ impl<'a> Runner<'a> {
 
             let ended = self.run_test(job, &subject, plan)?;
             self.cases.push(self.case(job, &ended.outcome, started.elapsed()));
+            self.has_missed_limit = ended.outcome.task_failure.is_some();
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 check_signal()?;

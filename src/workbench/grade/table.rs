@@ -89,10 +89,11 @@ impl Graded<'_> {
         }
     }
 
-    /// The task's advice on the algorithm, which does not help a program that did not run.
+    /// The task's advice, after a missed limit or a failed conversation. A test that is not valid has its own next step.
     pub(crate) fn hint(&self) -> Option<&str> {
-        let has_run = matches!(self.outcome, CaseOutcome::Failed(_)) || self.report.is_some();
-        Some(&*self.task.hint).filter(|hint| has_run && !hint.is_empty())
+        let is_valid = self.test.as_ref().is_none_or(|test| test.verdict == Status::Valid);
+        Some(&*self.task.hint)
+            .filter(|hint| matches!(self.outcome, CaseOutcome::Failed(_)) && is_valid && !hint.is_empty())
     }
 
     /// Returns the sentences that belong to the reason of the last test.

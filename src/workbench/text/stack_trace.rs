@@ -115,7 +115,9 @@ impl<'a> Excerpt<'a> {
         let frames =
             self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(self.frames_below());
         let frames: Vec<_> = frames.filter(|frame| !is_of_library(frame.path)).collect();
-        let (innermost, callers) = frames_of_user(&frames).split_first()?;
+        let Some((innermost, callers)) = frames_of_user(&frames).split_first() else {
+            return self.heading_of_node_js().map(|frame| frame.to_string());
+        };
 
         let mut place = innermost.to_string();
         if !innermost.source.is_empty() {
@@ -123,6 +125,15 @@ impl<'a> Excerpt<'a> {
         }
         let callers: Vec<_> = callers.iter().take(CALLERS_MAX).map(Frame::to_string).collect();
         Some(if callers.is_empty() { place } else { format!("{place}, called from {}", callers.join(", ")) })
+    }
+
+    /// Node.js prints the place of a syntax error, the code, a row of `^` and an empty line above the error.
+    fn heading_of_node_js(self) -> Option<Frame<'a>> {
+        let mut above = self.before.iter().rev().take(4);
+        let (path, number) = above.find_map(|line| {
+            line.rsplit_once(':').filter(|(path, _)| path.contains('/') && path.ends_with("js"))
+        })?;
+        Frame::new(path, number).filter(|_| self.line.starts_with("SyntaxError") && !is_of_library(path))
     }
 
     fn python_frames(self) -> impl Iterator<Item = Frame<'a>> {
@@ -246,6 +257,10 @@ mod tests {
     #[test]
     fn the_place_is_the_innermost_frame_of_the_user() {
         for (stderr, expected) in [
+            (
+                "/a/node.js:7\n  await f();\n  ^^^^^\n\nSyntaxError: no\n    at wrap (node:internal/loader:1:2)",
+                "node.js:7",
+            ),
             (
                 "Traceback (most recent call last):\n  File \"./node.py\", line 9, in a\n    b()\n  File \"/a b/node.py\", \
                  line 4, in b\n  File \"/usr/lib/python3.11/json/encoder.py\", line 180, in default\nTypeError: no",

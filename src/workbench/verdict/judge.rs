@@ -42,6 +42,9 @@ impl Results {
             let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
             self.losses = faults::losses(world, until);
             self.why = self.find_causes(world);
+            // An exception can be harmless, so a proven cause of an anomaly comes first.
+            let is_proven = self.reasons.first() == Some(&Reason::Anomaly) && self.remedy().is_some();
+            self.logged.cause.iter_mut().for_each(|logged| logged.is_mistake &= !is_proven);
         } else {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));
@@ -80,10 +83,10 @@ impl Results {
             | Reason::NoSuccess(_)
             | Reason::NotObserved(_)
             | Reason::Unavailable
+            | Reason::Undecided
             | Reason::Unmet(..) => until(Instant::END),
             Reason::Ended(_)
             | Reason::ProtocolError
-            | Reason::Undecided
             | Reason::CutPlan
             | Reason::RealTime
             | Reason::BusyMachine

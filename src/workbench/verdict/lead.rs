@@ -15,6 +15,17 @@ const WRONG_RESULT: &str = "wrong-result";
 /// The name of [`Reason::CutPlan`].
 pub(crate) const CUT_PLAN: &str = "cut-plan";
 
+const EXCEPTION: &str = "exception";
+
+/// The findings about responses that show their cause. The others can have several causes.
+const OWN_CAUSES: [&str; 4] = [EXCEPTION, "isolated", "wrong-echo", "refused-echo"];
+
+const EVENTS: &str = "read the events with `messenger logs --moment`";
+
+fn usual_causes(finding: &str) -> String {
+    format!("`messenger help {finding}` has the usual causes")
+}
+
 /// The reason with which a summary begins. Only its lines are in the short summary, without those of its consequences.
 pub(crate) struct Lead<'a> {
     pub(super) reason: &'a Reason,
@@ -48,7 +59,12 @@ impl Judgement {
                 UnknownCause::Undecided => "undecided",
             }
         };
-        (Some(name), lines.finish(catalog::next_step(name, self.workload)))
+        let help = if self.verdict == Verdict::Invalid {
+            Some(usual_causes(name))
+        } else {
+            catalog::next_step(name, self.workload)
+        };
+        (Some(name), lines.finish(help))
     }
 }
 
@@ -105,16 +121,32 @@ impl Results {
             _ => lead(reason_name(reason)?, None, false),
         };
 
-        // The other causes can be consequences of the mistake.
         if self.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake) {
-            (lead.name, lead.has_cause) = ("exception", false);
+            // A missing response is a consequence of the exception. The other causes need not be.
+            lead.has_cause &= *reason != Reason::Unresponsive;
+            lead.name = EXCEPTION;
         }
         Some(lead)
     }
 
-    /// Returns the next step after a finding.
+    /// Returns the next step: the remedy for a cause that the test has shown, or else the next command.
     pub(crate) fn help(&self, lead: &Lead<'_>) -> Option<String> {
-        catalog::next_step(lead.name, self.workload)
+        let remedy = self.remedy().filter(|_| lead.has_cause && lead.name != EXCEPTION);
+        let is_own_cause =
+            OWN_CAUSES.contains(&lead.name) || !matches!(lead.reason, Reason::Anomaly | Reason::Unresponsive);
+        match remedy {
+            Some(remedy) => Some(remedy.to_owned()),
+            None if is_own_cause => catalog::next_step(lead.name, self.workload),
+            None if lead.name == "nonlinearizable" && self.servers.sent > 0 => Some(format!(
+                "{EVENTS}; if replicas keep a log, `agree!` finds the entry at which they differ"
+            )),
+            None => Some(format!("{EVENTS}; {}", usual_causes(lead.name))),
+        }
+    }
+
+    /// The remedy for the first cause in the journal.
+    pub(super) fn remedy(&self) -> Option<&'static str> {
+        self.why.first()?.remedy
     }
 
     /// The first reason that decides the verdict, or the missing handler behind it.

@@ -134,11 +134,13 @@ impl Lines {
         self.of_kind(kind).next().map(Line::short)
     }
 
-    /// Makes the first line the finding, and the others its notes. An error on stderr keeps its kind.
+    /// Makes the first line the finding, and the others its notes, unless a mistake explains them. An error on stderr keeps
+    /// its kind.
     pub(crate) fn lead_with_first(&mut self) {
+        let further = if self.first(Kind::Mistake).is_some() { Kind::Detail } else { Kind::Note };
         let others = self.0.iter_mut().filter(|line| !matches!(line.kind, Kind::Logged | Kind::Mistake));
         for (number, line) in others.enumerate() {
-            let kind = if number == 0 { Kind::Finding } else { Kind::Note };
+            let kind = if number == 0 { Kind::Finding } else { further };
             *line = Line::new(kind, line.full());
         }
     }

@@ -483,7 +483,7 @@ impl Results {
         let symptoms = Symptoms {
             unresponsive: &self.silent.iter().map(|silent| (silent.node, silent.since)).collect::<Vec<_>>(),
             questions: &self.finding.questions(world.history()),
-            offending: &self.finding.offending(world.history()),
+            shown: &self.finding.first_witnesses(world.history()),
         };
         why::find_causes(world, symptoms, &self.names)
     }

@@ -290,10 +290,10 @@ fn a_duplicated_transaction_is_named() {
 }
 
 #[test]
-fn a_retry_of_a_doubled_append_is_shown_also_if_the_first_call_gets_its_response() {
+fn a_call_with_its_response_is_no_cause_of_a_doubled_append() {
     let results =
         test_forwarded_append("pause n0 at 0s for 1s", Policy::repeat(2, Duration::from_millis(600)));
-    assert_why(&results, &["n1 sent txn to n0 and got ", "other message"]);
+    assert_no_why(&results, "n1 sent txn");
 }
 
 #[test]

@@ -281,9 +281,11 @@ fn a_changed_reason_is_false() {
     let reports = Reports::named("changed", &Kafka).add(&[CUT], Copies::<Logs>::new);
     let file = reports.written[0].join("results.json");
     let results = fs::read_to_string(&file).unwrap();
-    for (right, wrong) in
-        [("why: poll of n", "why: poll of n1"), ("acknowledged at 1.", "acknowledged at 0."), ("(c", "(c9")]
-    {
+    for (right, wrong) in [
+        ("assigned offset 5", "assigned offset 7"),
+        ("assigned it at 1.", "assigned it at 0."),
+        ("of c", "of c9"),
+    ] {
         assert!(results.contains(right), "{results}");
         fs::write(&file, results.replace(right, wrong)).unwrap();
         let Some((is_true, output)) = reports.check() else { return };

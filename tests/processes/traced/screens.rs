@@ -130,13 +130,14 @@ fn a_broadcast_without_retries() {
 
 #[test]
 fn a_counter_without_compare_and_set() {
-    let parts = ["a wrong sum", "help: add with `cas`"];
+    let parts = ["a wrong sum", "help: write with `cas`"];
     assert_failure("counter-without-cas", "g-counter", "--rate 50 --latency 10 -- no-cas", &parts);
 }
 
 #[test]
 fn a_failed_compare_and_set_that_is_not_retried() {
-    let parts = ["note: error 22 (precondition-failed) from lin-kv for cas", "retry if it fails"];
+    let parts =
+        ["note: error 22 (precondition-failed) from lin-kv for cas", "help: respond only after the service"];
     assert_failure("cas-without-retry", "g-counter", "--rate 50 --latency 10 -- no-retry", &parts);
 }
 
@@ -155,7 +156,7 @@ fn an_exception_that_a_starting_node_handles_is_no_cause() {
 fn a_value_that_is_lost_without_a_fault_needs_no_retry() {
     let Some(folder) = with_node() else { return };
     let words = format!("test -w broadcast {} -- skip-peer", SHORT.replace("count 2", "count 3"));
-    assert_screen(&folder, "lost-without-fault", &words, 1, &["are lost", "help: follow the value"]);
+    assert_screen(&folder, "lost-without-fault", &words, 1, &["are lost", "help: read the events"]);
 }
 
 #[test]
@@ -228,7 +229,7 @@ fn a_call_that_blocks_its_node() {
 #[test]
 fn a_stale_read_in_a_test_and_in_its_history() {
     let Some(folder) = with_node() else { return };
-    let parts = ["INVALID", "not linearizable", "help: look for a read of a stale copy"];
+    let parts = ["INVALID", "not linearizable", "help: ", "help nonlinearizable"];
     let words = format!("test -w lin-kv {SHORT} --rate 20 --concurrency 2n -- local-read");
     assert_screen(&folder, "stale-read", &words, 1, &parts);
     assert_screen(&folder, "check", "check -w lin-kv store/latest/history.jsonl", 1, &parts);

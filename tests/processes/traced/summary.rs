@@ -204,11 +204,11 @@ fn the_node_that_responds_to_a_forwarded_write_has_acknowledged_it() {
 def handle(message, body):
     if body["type"] == "forward": reply(body["request"])
     elif body["type"] == "write" and me == "n1": call("n0", lambda _: None, type="forward", request=message)
-    elif body["type"] == "read": reply(message, value=None)
+    elif body["type"] == "read" and me == "n2": reply(message, value=None)
     else: reply(message, type="error", code=11)
 "#;
     let Some(project) = Project::new("direct", handle) else { return };
-    let output = project.test_node("-w lin-kv --node-count 2 --concurrency 2n --rate 20 --time-limit 3", 1);
+    let output = project.test_node("-w lin-kv --node-count 3 --concurrency 2n --rate 40 --time-limit 3", 1);
     assert!(output.contains(", which n0 acknowledged") && !output.contains("no response"), "{output}");
     project.assert_true_reasons();
 }
@@ -364,4 +364,81 @@ fn a_report_of_an_own_node_needs_no_program() {
     let output = project.test("--sim --plan store/latest --test-count 3 --json", 0);
     assert_in_order(&output, &[r#""seed":1,"#, r#""seed":2,"#, r#""seed":3,"#]);
     assert!(!output.contains("note:"), "{output}");
+}
+
+/// Sends each value once to the other node. `ON_GOSSIP` handles it there.
+const SENDS_ONCE: &str = r#"
+import traceback
+values = []
+def handle(message, body):
+    if body["type"] == "broadcast":
+        values.append(body["message"])
+        send("n0" if me == "n1" else "n1", type="gossip", message=body["message"])
+    if body["type"] == "read": reply(message, messages=values)
+    elif body["type"] != "gossip": reply(message)
+    else:
+        try: ON_GOSSIP
+        except KeyError: traceback.print_exc()
+"#;
+
+#[test]
+fn the_next_step_follows_the_cause() {
+    const PARTITION: &str = " --fault partition,n0|n1,at,1s,for,2s";
+    for (on_gossip, fault, finding, help) in [
+        (r#"values.append(body["message"]); body["msg_id"]"#, PARTITION, "lost", "send each value again"),
+        (r#"values.append(body["mesage"])"#, "", "exception", "fix this error"),
+        ("pass", PARTITION, "lost", "read the events with"),
+    ] {
+        let Some(project) = Project::new("next-step", &SENDS_ONCE.replace("ON_GOSSIP", on_gossip)) else {
+            return;
+        };
+        let output = project.test_node(&format!("-w broadcast --node-count 2 --time-limit 4{fault}"), 1);
+        assert_in_order(&output, &["why: ", &format!("help: {help}"), &format!("help {finding}\n")]);
+    }
+}
+
+#[test]
+fn a_task_prints_its_hint_only_for_a_missed_limit() {
+    let Some(project) = Project::new("hint", REFUSING) else { return };
+    assert!(!project.test_node("--task 1", 1).contains("hint: "));
+    assert!(project.test("--sim --task 3d --latency 900 --time-limit 3", 1).contains("\nhint: "));
+}
+
+#[test]
+fn a_duplicate_id_that_a_float_holds_is_named() {
+    for (id, is_rounded) in [("int(float((1 << 60) + count))", true), ("(1 << 60) + count // 2", false)] {
+        let handle = format!(
+            "count = 0\ndef handle(message, body):\n global count\n count += 1\n reply(message, id={id})"
+        );
+        let Some(project) = Project::new("float", &handle) else { return };
+        let output = project.test_node("-w unique-ids --node-count 1 --time-limit 2", 1);
+        assert_eq!(output.contains("is above 2^53, and a float holds it"), is_rounded, "{output}");
+    }
+}
+
+#[test]
+fn an_exit_after_a_long_line_names_its_size() {
+    for (bytes, is_named) in [(70_000, true), (60_000, false)] {
+        let handle = format!(
+            "def handle(message, body): sys.exit(1) if me == 'n1' and 'text' in body else send('n1', type='a', text='x' * {bytes})"
+        );
+        let Some(project) = Project::new("long-line", &handle) else { return };
+        let output = project.test_node("-w echo --node-count 2 --time-limit 1", 255);
+        assert_eq!(
+            output.contains("bytes; Maelstrom's Go library reads lines of at most 64 KiB"),
+            is_named,
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn a_sum_that_is_too_high_has_no_stale_read_as_its_cause() {
+    let handle =
+        COUNTER.replace("STORE", r#"{"type": "cas", "from": old, "to": new, "create_if_not_exists": True}"#);
+    let Some(project) = Project::new("too-high", &handle.replace("old + body", "old + 2 * body")) else {
+        return;
+    };
+    let output = project.test_node("-w g-counter --node-count 3 --rate 20 --time-limit 3", 1);
+    assert!(output.contains("wrong sum") && !output.contains("stale"), "{output}");
 }

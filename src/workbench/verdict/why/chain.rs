@@ -9,15 +9,15 @@
 //!
 //! A chain is a cause only if it is irregular:
 //!
-//! - the client got no response, or a node waited in vain for one
-//! - a write took effect twice, and its request arrived twice or can have been retried
+//! - the client got no response
+//! - a write took effect twice, and its request arrived twice or got no response
 //! - the client got a success after a service had refused the last change
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::calls::{Call, REACTION_MAX, arrival, is_error, result};
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{AWAIT_SUCCESS, Why};
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
@@ -57,25 +57,21 @@ struct Step<'a> {
 
 /// Describes the calls of the first of these operations, if they show something that can be wrong.
 pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> {
-    describe_if(evidence, operations, |chain| {
-        // With other messages, a node can have made up for the missing response.
-        let ends_open = chain.has_open_call() && chain.other_messages().is_empty();
-        chain.root.response.is_none() || ends_open || chain.ignores_refusal()
-    })
+    let refused =
+        describe_if(evidence, operations, Chain::ignores_refusal).map(|why| why.with_remedy(AWAIT_SUCCESS));
+    refused.or_else(|| describe_if(evidence, operations, |chain| chain.root.response.is_none()))
 }
 
-/// Describes the calls of a write that took effect twice, if one arrived twice or can have been sent again.
+/// Describes the calls of a write that took effect twice, if one arrived twice or got no response.
 pub(super) fn doubled(evidence: &Evidence<'_>, write: usize, read: usize) -> Option<Why> {
-    describe_if(evidence, &[write, read], |chain| {
-        // A retry after a timeout is one of the other messages.
-        chain.has_duplicate() || chain.has_open_call() || !chain.other_messages().is_empty()
-    })
+    let why = describe_if(evidence, &[write, read], |chain| chain.has_duplicate() || chain.has_open_call())?;
+    Some(why.with_remedy("a call can take effect twice: give each write an id, and apply each id once"))
 }
 
-fn describe_if(
-    evidence: &Evidence<'_>,
+fn describe_if<'a>(
+    evidence: &'a Evidence<'a>,
     operations: &[usize],
-    is_irregular: fn(&Chain<'_>) -> bool,
+    is_irregular: fn(&Chain<'a>) -> bool,
 ) -> Option<Why> {
     let (call, arrived) = evidence.request(*operations.first()?)?;
     let chain = Chain::of(evidence, call);
@@ -170,7 +166,7 @@ impl<'a> Chain<'a> {
     }
 
     /// Whether a node waited in vain for the response to one of its calls.
-    pub(super) fn has_open_call(&self) -> bool {
+    fn has_open_call(&self) -> bool {
         self.links
             .iter()
             .any(|link| link.is_awaited && link.response.is_none() && !self.is_outside_quorum(link))

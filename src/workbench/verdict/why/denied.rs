@@ -80,5 +80,8 @@ fn refused_too_early(
         call.request.dest,
         describe_open(evidence, call),
     );
-    Some(Why::new(sentence, &[call.request, call.response?], &[write, read]))
+    Some(
+        Why::new(sentence, &[call.request, call.response?], &[write, read])
+            .with_remedy("respond with error 0 or 13 if the write can have taken effect"),
+    )
 }

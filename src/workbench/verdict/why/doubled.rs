@@ -1,38 +1,8 @@
-//! Explains results that occur twice, and failures after a message that arrived twice.
+//! Explains results that occur twice.
 
-use super::calls::{Call, header};
+use super::calls::Call;
 use super::evidence::Evidence;
-use super::reason::Why;
-use crate::time::{Duration, Instant};
-use crate::workbench::cluster::{Failure, FailureKind};
-use crate::workbench::environment::journal::Address;
-
-/// Maximum time from a message to the exit that it causes. In real time, a runtime first prints its trace.
-const EXIT_DELAY_MAX: Duration = Duration::from_millis(200);
-
-/// Names a message whose second copy was among the last input of a node that crashed or failed an assertion.
-pub(super) fn before_failure(evidence: &Evidence<'_>, failure: &Failure) -> Option<Why> {
-    if !matches!(failure.kind, FailureKind::Crash | FailureKind::Panic(_) | FailureKind::Assertion(_)) {
-        return None;
-    }
-
-    // A node that failed an assertion can still respond in the same instant.
-    let node = Address::Node(failure.node);
-    let last_sent = evidence.sent(Instant::START, failure.at).iter().rfind(|entry| entry.src == node)?.sent;
-    let inputs = evidence.inputs(node, last_sent, failure.at);
-    let &(again, duplicate) = inputs.iter().rfind(|(at, input)| input.received.get(1) == Some(at))?;
-    if failure.at.saturating_since(again) > EXIT_DELAY_MAX {
-        return None;
-    }
-
-    let [first, again] = evidence.times([duplicate.received[0], again]);
-    let sentence = format!(
-        "the network delivered {} from {} to {node} twice, at {first} and at {again}, just before {node} failed",
-        header(duplicate).kind,
-        duplicate.src,
-    );
-    Some(Why::new(sentence, &[duplicate], &[]))
-}
+use super::reason::{STORE, Why};
 
 /// Explains why two operations got the same result, although only one of them may get it.
 pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, what: &str) -> Option<Why> {
@@ -43,12 +13,14 @@ pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, w
     }
 
     let (node, other) = (one.request.dest, two.request.dest);
-    let sentence = if node == other {
+    let is_id = one.kind == "generate";
+    let (sentence, remedy) = if node == other {
         let killed = evidence.last_kill(node, one.responded(), two.responded())?;
         let [assigned, killed] = evidence.times([one.responded(), killed]);
-        format!(
+        let sentence = format!(
             "{node} assigned {what} at {assigned}, was killed at {killed}, and assigned it again after its restart"
-        )
+        );
+        (sentence, if is_id { "give each id a part that differs in each start of a node" } else { STORE })
     } else {
         let reaches = |from: &Call<'_>, to: &Call<'_>| {
             evidence.reached(from.request, to.responded()).contains_key(&to.request.dest)
@@ -57,10 +29,41 @@ pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, w
             return None;
         }
         let [one_at, two_at] = evidence.times([one.responded(), two.responded()]);
-        format!(
+        let sentence = format!(
             "{node} assigned {what} at {one_at}, and {other} assigned it at {two_at}, each from its own state: no message \
              from {node} since then had reached {other}"
-        )
+        );
+        let remedy = if is_id {
+            "make the node's name part of each id"
+        } else {
+            "assign the offsets of a key at one node, or with `cas` on `lin-kv`"
+        };
+        (sentence, remedy)
     };
-    Some(Why::new(sentence, &[], &[first, again]))
+    Some(Why::new(sentence, &[], &[first, again]).with_remedy(remedy))
+}
+
+/// States that a duplicate id is above 2^53, if a float can have rounded each such id of the test.
+pub(super) fn rounded(evidence: &Evidence<'_>, first: usize, again: usize, id: &str) -> Option<Why> {
+    let mut ids = evidence.world.history().iter().filter_map(|generate| Some(generate.answer()?.to_string()));
+    if is_float(id) != Some(true) || ids.any(|other| is_float(&other) == Some(false)) {
+        return None;
+    }
+    let sentence = format!(
+        "{id} is above 2^53, and a float holds it, as it does each such id of this test; Maelstrom's Go library rounds \
+         each number of a response to a float"
+    );
+    let remedy = "return each id as a string, which has the node's name and a counter";
+    Some(Why::new(sentence, &[], &[first, again]).with_remedy(remedy))
+}
+
+/// Whether a text is a float, with all its digits or with the fewest. Returns `None` unless it is a number above 2^53.
+fn is_float(text: &str) -> Option<bool> {
+    const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
+
+    let float = text.parse().ok().filter(|float: &f64| float.abs() > EXACT_MAX)?;
+    Some(
+        text.contains(['e', 'E', '.'])
+            || [format!("{float:.0}"), float.to_string()].iter().any(|digits| digits == text),
+    )
 }

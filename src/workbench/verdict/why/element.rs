@@ -3,7 +3,7 @@
 use super::calls::{Call, arrival, has_arrived, is_error};
 use super::chain::names;
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{RETRY, STORE, Why};
 use super::sockets;
 use super::unique::Unique;
 use crate::time::Instant;
@@ -27,9 +27,6 @@ struct Search<'a> {
     number: Option<Unique<'a>>,
 }
 
-/// A sentence, and the message that it is about.
-type Observation<'a> = (String, Option<&'a Entry>);
-
 pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed, add: &Call<'_>, read: &Call<'_>) -> Option<Why> {
     let number = Unique::new(evidence, &missed.mark, add.request);
     let search = Search { evidence, missed, add, read, node: read.request.dest, number };
@@ -37,22 +34,27 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed, add: &Call<'_>, read
     let later = evidence.between_servers(add.request.sent, Instant::END);
     let (incoming, elsewhere): (Vec<_>, Vec<_>) =
         later.filter(|entry| search.field(entry).is_some()).partition(|entry| entry.dest == search.node);
-    let (sentence, message) = search
+    search
         .arrived(&incoming)
         .or_else(|| search.undelivered(&incoming, &elsewhere))
         .or_else(|| search.stopped())
         .or_else(|| search.unreachable())
-        .or_else(|| search.unsent())?;
-    Some(Why::new(sentence, message.as_slice(), &[missed.write, missed.read]))
+        .or_else(|| search.unsent())
 }
 
 impl<'a> Search<'a> {
+    /// Creates a cause from a sentence, and the message that it is about. A dropped message needs a retry.
+    fn cause(&self, sentence: String, message: Option<&Entry>) -> Why {
+        let why = Why::new(sentence, message.as_slice(), &[self.missed.write, self.missed.read]);
+        why.with_remedy(message.is_some_and(Entry::is_lost).then_some(RETRY))
+    }
+
     fn field(&self, entry: &Entry) -> Option<String> {
         self.number?.field(&entry.body)
     }
 
     /// States when the node got the element: the first time since its last kill, or else the first time.
-    fn arrived(&self, incoming: &[&'a Entry]) -> Option<Observation<'a>> {
+    fn arrived(&self, incoming: &[&'a Entry]) -> Option<Why> {
         let Self { evidence, node, .. } = *self;
         let requested = self.read.request.sent;
         let own = self.add.response.filter(|response| response.src == node && !is_error(response));
@@ -84,7 +86,8 @@ impl<'a> Search<'a> {
                 .filter(|entry| incoming.last().is_some_and(|last| last.id == entry.id) && kill.is_none())
                 .map(|_| format!("no later message to {node} has this number")),
         ];
-        Some((clauses.into_iter().flatten().collect::<Vec<_>>().join("; "), message))
+        let why = self.cause(clauses.into_iter().flatten().collect::<Vec<_>>().join("; "), message);
+        Some(why.with_remedy(kill.filter(|_| message.is_none()).map(|_| STORE)))
     }
 
     /// The times of the node's last read that shows the element, and of its next read.
@@ -106,7 +109,7 @@ impl<'a> Search<'a> {
     }
 
     /// States where the messages with the number went, if none had arrived at the node.
-    fn undelivered(&self, incoming: &[&'a Entry], elsewhere: &[&'a Entry]) -> Option<Observation<'a>> {
+    fn undelivered(&self, incoming: &[&'a Entry], elsewhere: &[&'a Entry]) -> Option<Why> {
         let Self { evidence, node, .. } = *self;
         let name = &self.missed.name;
         let mut to_node =
@@ -120,7 +123,7 @@ impl<'a> Search<'a> {
             let first = *elsewhere.first().filter(|_| self.add.request.dest != node)?;
             let others = names(&elsewhere.iter().map(|entry| entry.dest).collect::<Vec<_>>());
             let sentence = format!("no message to {node} has the number {name}, only messages to {others}");
-            return Some((sentence, Some(first)));
+            return Some(self.cause(sentence, Some(first)).with_remedy(None));
         };
         // If the message arrived between the request and the response, it is unclear whether it was too late.
         if has_arrived(last, self.read.responded()) {
@@ -144,11 +147,11 @@ impl<'a> Search<'a> {
             evidence.time(last.sent),
             evidence.describe_delivery(last)
         );
-        Some((sentence, Some(last)))
+        Some(self.cause(sentence, Some(last)))
     }
 
     /// States that faults stopped the segments and datagrams to the node during the add.
-    fn stopped(&self) -> Option<Observation<'a>> {
+    fn stopped(&self) -> Option<Why> {
         let first = sockets::first_stopped(self.evidence, self.add, self.node)?;
         let sentence = format!(
             "faults stopped all that {} sent to {} during the add of {}; {}{}",
@@ -158,11 +161,11 @@ impl<'a> Search<'a> {
             self.evidence.describe_message(first),
             if arrival(first).is_some() { ", when its connection had ended" } else { "" }
         );
-        Some((sentence, Some(first)))
+        Some(self.cause(sentence, Some(first)))
     }
 
     /// States that no message can have brought the element to the node. This also holds if nodes encode elements.
-    fn unreachable(&self) -> Option<Observation<'a>> {
+    fn unreachable(&self) -> Option<Why> {
         let Self { evidence, node, .. } = *self;
         let reached = evidence.reached(self.add.request, self.read.responded());
         if reached.contains_key(&node) {
@@ -180,11 +183,11 @@ impl<'a> Search<'a> {
             last.map(|last| format!("; the last was {}", evidence.describe_message(last)))
                 .unwrap_or_default()
         );
-        Some((sentence, last))
+        Some(self.cause(sentence, last))
     }
 
     /// States that no message has the number, if the read's other elements from the same node were sent as numbers.
-    fn unsent(&self) -> Option<Observation<'a>> {
+    fn unsent(&self) -> Option<Why> {
         let Self { evidence, missed, .. } = *self;
         let is_sent = |number: Unique<'_>| {
             let mut sent = evidence.between_servers(Instant::START, Instant::END);
@@ -211,6 +214,6 @@ impl<'a> Search<'a> {
             missed.name,
             evidence.time(arrival(self.add.request)?),
         );
-        Some((sentence, None))
+        Some(self.cause(sentence, None))
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::calls::{field, has_arrived};
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{COMPARE_AND_SET, Why};
 use super::service::{Effect, Exchange};
 use crate::json::text::beginning;
 use crate::workbench::checker::question::Missed;
@@ -31,10 +31,13 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     Some(why)
 }
 
-/// Finds the loss of the message of a `send`. The checker reports such a loss as two messages at one offset.
-pub(super) fn of_send(evidence: &Evidence<'_>, send: usize) -> Option<Why> {
-    let message = field(evidence.request(send)?.0.request, "msg")?;
-    find(evidence, send, &message.to_string())
+/// Finds the loss of the message of one of two sends. The checker reports such a loss as two messages at one offset.
+pub(super) fn of_sends(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<Why> {
+    let why = sends.into_iter().find_map(|send| {
+        let message = field(evidence.request(send)?.0.request, "msg")?;
+        find(evidence, send, &message.to_string())
+    })?;
+    Some(Why { operations: sends.to_vec(), ..why })
 }
 
 /// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.
@@ -104,7 +107,10 @@ fn replay(evidence: &Evidence<'_>, stored: &Exchange<'_>, value: &str, index: us
         beginning(&item.1, ITEM_MAX),
         stored.request.src,
     );
-    Some(Why::new(sentence, &[erasing.request, stored.request, outdated.request], &[index]))
+    Some(
+        Why::new(sentence, &[erasing.request, stored.request, outdated.request], &[index])
+            .with_remedy(COMPARE_AND_SET),
+    )
 }
 
 /// Returns the read on which a plain write is based. `of_key` are the calls for its key.

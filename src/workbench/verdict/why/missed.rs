@@ -4,7 +4,7 @@ use super::calls::{Call, field, has_arrived};
 use super::chain::{Chain, Link};
 use super::element;
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{AWAIT_SUCCESS, STORE, Why};
 use super::stale::StaleRead;
 use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::Entry;
@@ -39,16 +39,16 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
         Some(acknowledgement) => (acknowledgement.src, "acknowledged", acknowledgement.sent),
         None => (write.request.dest, "received", written),
     };
-    let (observation, messages) = not_stored(evidence, write, read)
-        .or_else(|| unreachable(evidence, write, response))
-        .or_else(|| Some((restart(evidence, write, read)?, Vec::new())))
-        .or_else(|| unconfirmed(evidence, read))?;
+    let ((observation, messages), remedy) = (not_stored(evidence, write, read)
+        .map(|it| (it, Some(AWAIT_SUCCESS))))
+    .or_else(|| Some((unreachable(evidence, write, response)?, None)))
+    .or_else(|| Some(((restart(evidence, write, read)?, Vec::new()), Some(STORE))))?;
     let [responded, at] = evidence.times([response.sent, at]);
     let sentence = format!(
         "{} of {} at {responded} misses {}, which {writer} {verb} at {at}: {observation}",
         read.kind, read.request.dest, missed.name
     );
-    Some(Why::new(sentence, &messages, &operations))
+    Some(Why::new(sentence, &messages, &operations).with_remedy(remedy))
 }
 
 /// Lists the calls of an acknowledged write, if a service refused the last one, or if one had not reached its service when a
@@ -71,13 +71,6 @@ fn not_stored<'a>(
         return None;
     }
     Some((format!("for that {}, {}", write.kind, chain.describe()?), chain.messages()))
-}
-
-/// States that a node responded to a read without a call, or without the response to one.
-fn unconfirmed<'a>(evidence: &'a Evidence<'a>, read: &'a Call<'a>) -> Option<(String, Vec<&'a Entry>)> {
-    let chain =
-        Some(Chain::of(evidence, read)).filter(|chain| chain.links.is_empty() || chain.has_open_call())?;
-    Some((chain.describe()?, chain.messages()))
 }
 
 /// States that no message can have brought a write to the sender of a response.

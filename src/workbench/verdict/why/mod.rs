@@ -18,6 +18,7 @@ mod doubled;
 mod element;
 mod erased;
 mod evidence;
+mod last_input;
 mod missed;
 mod overwritten;
 mod reason;
@@ -44,7 +45,7 @@ const UNRESPONSIVE_MAX: usize = 3;
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
-    find_causes(world, Symptoms { unresponsive: silent, questions, offending: &[] }, &Names::default())
+    find_causes(world, Symptoms { unresponsive: silent, questions, shown: &[] }, &Names::default())
 }
 
 /// What is wrong in a test that ran to its end.
@@ -53,57 +54,74 @@ pub(super) struct Symptoms<'a> {
     /// Nodes that stopped responding, with the time of the first request without a response.
     pub(super) unresponsive: &'a [(usize, Instant)],
     pub(super) questions: &'a [Question],
-    /// The indexes of the wrong operations.
-    pub(super) offending: &'a [usize],
+    /// The indexes of the wrong operations of the example that a summary shows.
+    pub(super) shown: &'a [usize],
 }
 
 /// Returns a possible cause of the failure that ended a test.
 pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<Why> {
-    doubled::before_failure(&Evidence::new(world, names)?, failure)
+    let evidence = &Evidence::new(world, names)?;
+    last_input::long_line(evidence, failure).or_else(|| last_input::duplicate(evidence, failure))
 }
 
 /// Like [`answer`], with the names that the checker's sentences use. Without an answer, returns the calls of a wrong
 /// operation, if they are irregular.
 pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
-    let Symptoms { unresponsive, questions, offending } = symptoms;
+    let Symptoms { unresponsive, questions, shown } = symptoms;
     let Some(evidence) = &Evidence::new(world, names) else { return Vec::new() };
 
     let mut causes = Vec::new();
     for &(node, since) in unresponsive.iter().take(UNRESPONSIVE_MAX) {
         causes.extend(unresponsive::why(evidence, node, since));
     }
-    for question in questions {
-        causes.extend(find_cause(evidence, question));
-    }
-
-    // A summary prints the first cause below the first finding.
-    if let Some(first) = causes.get_mut(0).filter(|why| !why.operations.is_empty() && !offending.is_empty())
-        && !first.operations.iter().any(|operation| offending.contains(operation))
-    {
-        first.sentence.insert_str(0, "in another case: ");
-    }
+    causes.extend(questions.iter().filter_map(|question| find_cause(evidence, question)));
 
     if causes.is_empty() {
-        let wrong = || offending.iter().copied().take(QUESTIONS_MAX);
+        let wrong = || shown.iter().copied().take(QUESTIONS_MAX);
         let cause = wrong()
             .next()
             .and_then(|operation| erased::of_transaction(evidence, operation))
-            .or_else(|| wrong().find_map(|operation| stale::why(evidence, operation)))
+            .or_else(|| {
+                wrong()
+                    .filter(|&operation| !is_final_sum(evidence, operation))
+                    .find_map(|operation| stale::why(evidence, operation))
+            })
             .or_else(|| wrong().find_map(|operation| chain::why(evidence, &[operation])));
-        causes.extend(cause);
+        return Vec::from_iter(cause);
     }
 
+    // A summary prints the first cause below that example.
+    if let Some(index) = causes.iter().position(|why| is_about(why, shown)) {
+        causes[..=index].rotate_right(1);
+    }
     let mut seen = BTreeSet::new();
     causes.retain(|why| seen.insert(why.sentence.clone()));
+    if let Some(first) = causes.first_mut().filter(|first| !is_about(first, shown)) {
+        first.sentence.insert_str(0, "in another case: ");
+        first.remedy = None;
+    }
     causes
+}
+
+/// An old value explains such a read only if it lacks the missing amount: see [`sum`].
+fn is_final_sum(evidence: &Evidence<'_>, operation: usize) -> bool {
+    let read = evidence.operation(operation).filter(|read| read.is_final && !read.is_probe);
+    read.and_then(|read| read.answer()?.as_int()).is_some()
+}
+
+fn is_about(why: &Why, shown: &[usize]) -> bool {
+    why.operations.is_empty()
+        || shown.is_empty()
+        || why.operations.iter().any(|operation| shown.contains(operation))
 }
 
 fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
-        Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
-            .or_else(|| [first, again].into_iter().find_map(|&send| erased::of_send(evidence, send))),
+        Question::GivenTwice { first, again, what } => doubled::rounded(evidence, *first, *again, what)
+            .or_else(|| doubled::given_twice(evidence, *first, *again, what))
+            .or_else(|| erased::of_sends(evidence, [*first, *again])),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {

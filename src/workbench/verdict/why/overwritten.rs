@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::calls::has_arrived;
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{COMPARE_AND_SET, Why};
 use super::service::{Effect, Exchange};
 use crate::workbench::environment::journal::Address;
 use crate::workbench::history::Invocation;
@@ -48,7 +48,7 @@ pub(super) fn why(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(u
         replaced.value()?,
         replaced.request.src,
     );
-    Some(Why::new(sentence, &[write.request, replaced.request], &[read]))
+    Some(Why::new(sentence, &[write.request, replaced.request], &[read]).with_remedy(COMPARE_AND_SET))
 }
 
 /// Replays the calls for one key. Returns its last sum and its first lost update.

@@ -12,11 +12,31 @@ pub struct Why {
     pub messages: Vec<u64>,
     /// The indexes of the operations in the history.
     pub operations: Vec<usize>,
+    /// What removes this cause, if the evidence shows that.
+    pub(crate) remedy: Option<&'static str>,
 }
+
+/// The remedy for a message that a fault has dropped.
+pub(super) const RETRY: &str = "send each value again until the receiver acknowledges it";
+
+/// The remedy for a write that a node has lost in a kill.
+pub(super) const STORE: &str = "store each write before the response, and read it again at the start";
+
+/// The remedy for a lost update.
+pub(super) const COMPARE_AND_SET: &str =
+    "write with `cas` on the value that was read, and begin again if that fails";
+
+/// The remedy for a response that has not waited for a successful write.
+pub(super) const AWAIT_SUCCESS: &str =
+    "respond only after the service has accepted the write, and retry if it refuses";
 
 impl Why {
     pub(super) fn new(sentence: String, messages: &[&Entry], operations: &[usize]) -> Self {
         let messages = messages.iter().map(|entry| entry.id).collect();
-        Self { sentence, messages, operations: operations.to_vec() }
+        Self { sentence, messages, operations: operations.to_vec(), remedy: None }
+    }
+
+    pub(super) fn with_remedy(self, remedy: impl Into<Option<&'static str>>) -> Self {
+        Self { remedy: remedy.into(), ..self }
     }
 }

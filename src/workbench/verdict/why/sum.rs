@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::calls::{arrival, has_arrived, is_error};
 use super::chain::Chain;
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{RETRY, Why};
 use super::stale::StaleRead;
 use super::{chain, denied, overwritten};
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::address::Service;
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of missed adds that are marked as evidence.
@@ -54,7 +55,10 @@ fn stale_reads(evidence: &Evidence<'_>, read: usize, missing: i64) -> Option<Why
         clauses.push(format!("it also got old values of {}", counted(others.len(), "other key")));
     }
     clauses.push(format!("the difference, {missing}, is the missing amount"));
-    Some(Why::new(clauses.join("; "), &first.messages(), &[read]))
+    let is_sequential = first.read.request.dest == Address::Service(Service::SeqKv);
+    let remedy =
+        is_sequential.then_some("write a new value to `seq-kv` before a read that has to be current");
+    Some(Why::new(clauses.join("; "), &first.messages(), &[read]).with_remedy(remedy))
 }
 
 /// Lists the calls of an add that was acknowledged although a service had refused it.
@@ -122,7 +126,8 @@ fn unreachable_adds(
 
     let mut operations = vec![read];
     operations.extend(missed.iter().take(ADDS_MAX).map(|add| add.index));
-    Some(Why::new(clauses.join("; "), undelivered.as_slice(), &operations))
+    let remedy = (sum == missing && undelivered.is_some_and(Entry::is_lost)).then_some(RETRY);
+    Some(Why::new(clauses.join("; "), undelivered.as_slice(), &operations).with_remedy(remedy))
 }
 
 /// The adds that arrived after the [last chance](last_chances) of their node. `None` if the journal lacks an add.

@@ -24,8 +24,9 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
         return Some(Why::new(sentence, &[request], &[]));
     };
 
-    let is_silent =
-        !evidence.sent(arrived, Instant::END).iter().any(|entry| entry.src == node && entry.id > request.id);
+    let last_sent =
+        evidence.sent(arrived, Instant::END).iter().rfind(|entry| entry.src == node && entry.id > request.id);
+    let is_silent = last_sent.is_none();
     let (activity, mut messages) = match last_open_call(evidence, node, arrived) {
         Some(last) if is_silent => {
             let sent = evidence.time(last.request.sent);
@@ -43,7 +44,13 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
     };
     messages.push(request);
     let late = if call.response.is_some() { " in time" } else { "" };
-    Some(Why::new(format!("{node} received {what}, which got no response{late}; {activity}"), &messages, &[]))
+    let why =
+        Why::new(format!("{node} received {what}, which got no response{late}; {activity}"), &messages, &[]);
+    let is_blocked = last_open_call(evidence, node, Instant::END)
+        .is_some_and(|call| last_sent.is_none_or(|last| last.id == call.request.id));
+    Some(why.with_remedy(
+        is_blocked.then_some("keep handling messages while a call is pending, and give each call a timeout"),
+    ))
 }
 
 /// The last call of a node up to the time `by`, if it has no response, and the node has responded to no later request.
