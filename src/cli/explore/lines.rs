@@ -64,6 +64,11 @@ pub(super) fn outside_peers(findings: &Findings) -> Option<String> {
         .then(|| format!("  nodes reached programs outside the test: {peers}; --isolate refuses such peers"))
 }
 
+/// Returns the note that localhost has led to another node.
+pub(super) fn crossing(findings: &Findings) -> Option<String> {
+    Some(format!("  {}", findings.crossing.as_ref()?))
+}
+
 /// Lists the kinds of failures, the most frequent first.
 pub(super) fn failures(findings: &Findings) -> Vec<String> {
     let failures = &findings.failures;

@@ -163,6 +163,7 @@ impl Merged {
         lines.extend(Coverage::of_shards(&self.findings).iter().flat_map(coverage::effects));
         lines.extend(lines::sometimes(&self.findings));
         lines.extend(lines::outside_peers(&self.findings));
+        lines.extend(lines::crossing(&self.findings));
         lines.extend(lines::unknown(unknown));
 
         lines.extend(self.missing().map(|parts| format!("missing shards: {parts}")));

@@ -166,6 +166,7 @@ fn search_and_print(
     let mut text = vec![lines::counts(findings, output.started.elapsed())];
     text.extend(lines::sometimes(findings));
     text.extend(lines::outside_peers(findings));
+    text.extend(lines::crossing(findings));
     if found.is_empty() || args.keep_going {
         text.extend(lines::unknown(&findings.unknown));
         text.extend(lines::slow(&findings.slow));

@@ -49,7 +49,10 @@ pub(crate) struct GradeArgs {
     /// Run in real time, although messenger.toml has `sim = true`
     #[arg(long = "no-sim", conflicts_with = "sim")]
     _no_sim: bool,
-    /// Give each node its own address, and refuse all peers outside the test; needs virtual time
+    /// Give each node its own address and localhost, and refuse all peers outside the test; needs virtual time
+    #[arg(long)]
+    pub(super) hosts: bool,
+    /// As --hosts, but localhost can lead to another node that has the port
     #[arg(long)]
     pub(super) isolate: bool,
     /// First seed of each task, unless the task has its own

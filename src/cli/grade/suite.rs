@@ -61,9 +61,9 @@ pub(super) fn select<'a>(
         if let Some(test) = test.as_ref().filter(|_| !args.list) {
             test.check_nodes(line).map_err(in_task)?;
         }
-        if args.isolate && !args.list && !task.conversations.is_empty() {
+        if (args.hosts || args.isolate) && !args.list && !task.conversations.is_empty() {
             return Err(in_task(invalid(
-                "--isolate (or `isolate` in messenger.toml) needs virtual time, but a conversation runs in real time",
+                "--hosts or --isolate, also in messenger.toml, needs virtual time, but a conversation runs in real time",
             )));
         }
         selected.push(Checked { task, test });

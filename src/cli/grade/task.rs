@@ -95,6 +95,7 @@ impl Grader<'_> {
             "--submissions",
             "--bin",
             "--sim",
+            "--hosts",
             "--isolate",
             "--patience",
             "--test-timeout",

@@ -55,8 +55,10 @@ impl Test {
         } else if !task.limits.is_empty() || !task.requirements.is_empty() {
             flags = flags.with("--rules", task.rules());
         }
-        let flags =
-            flags.without(&["--seed"]).with_switch("--sim", args.sim).with_switch("--isolate", args.isolate);
+        let flags = flags
+            .without(&["--seed"])
+            .with_switch("--sim", args.sim)
+            .chain(&line.flags.only(&["--hosts", "--isolate"]));
 
         if let Some(count) = task.seeds.filter(|count| !(1..=SEEDS_MAX).contains(count)) {
             return Err(invalid(format!("seeds: expected 1 to {SEEDS_MAX}, found {count}")));

@@ -72,10 +72,10 @@ pub(in crate::cli) fn kinds(
 pub(in crate::cli) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
     match driver {
         Driver::RealTime if settings.search.isolates_nodes => Err(invalid(
-            "--isolate, or `isolate` in a plan, needs virtual time, but this test is in real time: add --sim",
+            "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time: add --sim",
         )),
         Driver::Simulated if settings.search.isolates_nodes => Err(invalid(
-            "--isolate, or `isolate` in a plan, changes sockets, and simulated nodes have none: test a program with \
+            "--hosts or --isolate, also in a plan, changes sockets, and simulated nodes have none: test a program with \
              --bin",
         )),
         _ => check_faults(settings, driver),

@@ -30,7 +30,7 @@ use crate::workbench::world::plan::Plan;
 pub(super) const NO_PROJECT: &str = "--no-project";
 
 /// The ids of the options that a program needs in each of its tests, so they also apply to a plan or a task.
-const PROGRAM_OPTIONS: [&str; 2] = ["isolate", "init_timeout"];
+const PROGRAM_OPTIONS: [&str; 3] = ["hosts", "isolate", "init_timeout"];
 
 // What `test` and `explore` run. Each of them adds its own help and conflicts.
 #[derive(Args, PartialEq)]
@@ -139,9 +139,12 @@ pub(in crate::cli) struct LoadArgs {
     /// Deliver the messages of each link between nodes in order and at most once, as TCP does
     #[arg(long)]
     ordered_links: bool,
-    /// Give each node its own address, and refuse all peers outside the test; for programs in virtual time
+    /// Give each node its own address and localhost, and refuse all peers outside the test; for programs in virtual time
     #[arg(long)]
-    pub(in crate::cli) isolate: bool,
+    hosts: bool,
+    /// As --hosts, but localhost can lead to another node that has the port
+    #[arg(long)]
+    isolate: bool,
     /// Time for a node to respond to init, also after a restart, in seconds [default: 10]
     #[arg(long, value_name = "SECONDS", value_parser = init_timeout)]
     init_timeout: Option<Duration>,
@@ -163,6 +166,10 @@ pub(in crate::cli) struct LoadArgs {
 }
 
 impl LoadArgs {
+    pub(super) const fn isolates_nodes(&self) -> bool {
+        self.hosts || self.isolate
+    }
+
     /// Whether the clients do not pause between operations.
     pub(in crate::cli) fn has_maximum_rate(&self) -> bool {
         self.rate == Some(f64::INFINITY)
@@ -191,7 +198,8 @@ impl LoadArgs {
 
     /// Applies the [`PROGRAM_OPTIONS`] that are given.
     fn apply_program_options(&self, settings: &mut Settings) {
-        settings.search.isolates_nodes |= self.isolate;
+        settings.search.isolates_nodes |= self.isolates_nodes();
+        settings.search.has_own_localhost |= self.hosts;
         settings.search.init_timeout = self.init_timeout.max(settings.search.init_timeout);
     }
 

@@ -128,7 +128,8 @@ impl Search {
         let args = &self.args;
         let load = &args.job.load;
         let planned = args.job.read_plan(line.own.workloads)?;
-        let is_isolated = planned.as_ref().map_or(load.isolate, |plan| plan.settings.search.isolates_nodes);
+        let is_isolated =
+            planned.as_ref().map_or(load.isolates_nodes(), |plan| plan.settings.search.isolates_nodes);
         let is_virtual = args.job.bin.is_none() || is_virtual(args, is_isolated, say)?;
         let driver = Driver::new(is_virtual, args.job.bin.is_some());
 
@@ -234,7 +235,7 @@ fn is_virtual(
     match traced::check() {
         Ok(()) => Ok(true),
         Err(reason) if is_isolated => {
-            Err(invalid(format!("--isolate needs virtual time, which is not available: {reason}")))
+            Err(invalid(format!("--hosts or --isolate needs virtual time, which is not available: {reason}")))
         }
         Err(reason) if args.job.sim || args.check_determinism => {
             Err(invalid(format!("virtual time is not available: {reason}")))

@@ -134,9 +134,10 @@ pub(super) fn changes_to(rules: &Flags, given: &Flags, line: &CommandLine<'_>) -
     let test =
         |flags: &Flags| line.parse::<TestArgs>(under(rules, flags).words()).ok().map(|(args, _)| args.job);
     let unchanged = test(&Flags::default());
-    // `--isolate` keeps a test from other programs, and makes it no easier.
-    let settings =
-        given.filter(|flag| (is_setting(flag) && flag.name != "--isolate") || flag.name == "--plan");
+    // Separate hosts keep a test from other programs, and make it no easier.
+    let settings = given.filter(|flag| {
+        (is_setting(flag) && !matches!(&*flag.name, "--hosts" | "--isolate")) || flag.name == "--plan"
+    });
     settings.filter(|flag| test(&Flags::from_iter([flag.clone()])) != unchanged)
 }
 

@@ -107,18 +107,16 @@ impl<E> Cluster<E> {
         });
     }
 
-    /// Ends the flows of a node that was killed. After a power loss, it sends no reset and retransmits nothing.
-    pub(crate) fn reset_flows(&mut self, node: usize, flows: Vec<Flow>) {
-        if self.last_power_loss(node).is_some_and(|window| window.to.is_none_or(|to| to == self.now)) {
-            let own: Vec<_> = self.sockets.streams.flows().filter(|flow| flow.from.node == node).collect();
-            for flow in own {
-                self.abandon_flow(flow);
-            }
-        } else {
-            for flow in flows {
-                self.send_parcel(Parcel::Segment(flow, Segment::Reset));
-            }
+    /// Drops the retransmissions of a killed node if it has lost its power. Returns whether it has.
+    pub(crate) fn end_flows_without_power(&mut self, node: usize) -> bool {
+        let is_off =
+            self.last_power_loss(node).is_some_and(|window| window.to.is_none_or(|to| to == self.now));
+        let own: Vec<_> =
+            self.sockets.streams.flows().filter(|flow| is_off && flow.from.node == node).collect();
+        for flow in own {
+            self.abandon_flow(flow);
         }
+        is_off
     }
 
     /// The last kill of a node, if it was a power loss.

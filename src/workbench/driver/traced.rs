@@ -54,7 +54,7 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut tracer = Tracer::new(Hosts { nodes: 0..1, are_isolated: false }, 0, FilterScope::default())?;
+    let mut tracer = Tracer::new(Hosts { nodes: 0..1, ..Hosts::default() }, 0, FilterScope::default())?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
@@ -106,7 +106,12 @@ pub(crate) fn run_with(
     let nodes = world.settings().node_numbers();
     let (seed, start_seed) = (world.settings().seed, world.settings().search.start_seed);
     let link = originals.as_ref().map_or_else(new_link, |originals| originals.link.clone());
-    let hosts = Hosts { nodes: nodes.clone(), are_isolated: world.settings().search.isolates_nodes };
+    let search = &world.settings().search;
+    let hosts = Hosts {
+        nodes: nodes.clone(),
+        are_isolated: search.isolates_nodes,
+        has_own_localhost: search.has_own_localhost,
+    };
     world.event_log().shows_stderr = program.shows_stderr;
     let mut test = Test {
         program,
@@ -136,6 +141,7 @@ pub(crate) fn run_with(
     }
     world.waits_mut().has_connected_nodes = test.tracer.has_connected_nodes;
     world.waits_mut().outside_peers = test.tracer.sockets.outside_peers();
+    world.waits_mut().crossing = test.tracer.sockets.crossing_note();
     world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
@@ -335,7 +341,8 @@ impl Test<'_> {
     fn kill(&mut self, number: usize, world: &mut World) {
         self.outputs.get_mut(&number).expect("each node has one").stderr.end_line(self.now, world);
         self.injector.kill(self.tracer.nodes[number].take(), number);
-        world.network().reset_flows(number, self.tracer.sockets.remove_node(number));
+        let is_off = world.network().end_flows_without_power(number);
+        self.tracer.sockets.remove_node(number, !is_off);
     }
 
     fn set_paused(&mut self, number: usize, is_paused: bool) {

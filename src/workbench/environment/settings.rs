@@ -150,6 +150,8 @@ pub struct SearchOptions {
     pub pause_after_init: Duration,
     /// Each node is a host with its own address, and reaches no other program. This needs a program in virtual time.
     pub(crate) isolates_nodes: bool,
+    /// The localhost of such a node never leads to another node.
+    pub(crate) has_own_localhost: bool,
     /// Replaces the default of [`Settings::init_timeout`].
     pub(crate) init_timeout: Option<Duration>,
     pub(crate) scenario: Scenario,

@@ -190,7 +190,7 @@ impl Addresses {
     /// The sender must have a port that the other node lacks. With equal ports, it waits for its own server to start.
     fn neighbour(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Option<usize> {
         let has = |node, bindings: &[Binding]| bindings.iter().any(|binding| binding.node == node);
-        if has(from, self.by_port.get(&(protocol, to.port()))?) {
+        if self.hosts.has_own_localhost || has(from, self.by_port.get(&(protocol, to.port()))?) {
             return None;
         }
         let other = self.find(protocol, to).next()?.node;
@@ -284,7 +284,7 @@ mod tests {
     }
 
     fn two_nodes(are_isolated: bool) -> Addresses {
-        Addresses::new(Hosts { nodes: 0..2, are_isolated })
+        Addresses::new(Hosts { nodes: 0..2, are_isolated, has_own_localhost: false })
     }
 
     #[test]
@@ -346,7 +346,8 @@ mod tests {
     #[test]
     fn isolated_nodes_reach_each_other_on_loopback_only_if_each_has_a_port_of_its_own() {
         for (of_n1, node) in [(&[][..], 1), (&[61_000], 1), (&[7], 1), (&[9], 0), (&[8, 9], 1)] {
-            let mut addresses = Addresses::new(Hosts { nodes: 0..2, are_isolated: true });
+            let mut addresses =
+                Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
             let ports = [7, 8].map(|port| (0, port)).into_iter().chain(of_n1.iter().map(|&port| (1, port)));
             for (socket, (node, port)) in (0..).zip(ports) {
                 addresses

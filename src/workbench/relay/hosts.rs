@@ -1,6 +1,6 @@
 //! The address of each node, and which addresses the nodes of a test share.
 //!
-//! By default, they share all loopback addresses, as the processes of one machine do. With `--isolate`, each node is a
+//! By default, they share all loopback addresses, as the processes of one machine do. With `--hosts` or `--isolate`, each node is a
 //! host: the other nodes reach it at [its address](address_of), and it can bind each port of the other loopback addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -31,9 +31,16 @@ pub(crate) const fn localhost(family: IpAddr) -> IpAddr {
 pub(crate) struct Hosts {
     pub(crate) nodes: Range<usize>,
     pub(crate) are_isolated: bool,
+    /// With `--hosts`: the localhost of an isolated node never leads to another node.
+    pub(crate) has_own_localhost: bool,
 }
 
 impl Hosts {
+    /// The flag that has isolated the nodes.
+    pub(super) const fn flag(&self) -> &'static str {
+        if self.has_own_localhost { "--hosts" } else { "--isolate" }
+    }
+
     /// Returns the node of this test that has an address.
     pub(super) fn node_at(&self, ip: IpAddr) -> Option<usize> {
         let IpAddr::V4(ip) = ip else { return None };
@@ -68,7 +75,7 @@ mod tests {
 
     #[test]
     fn each_node_has_its_address_whatever_the_first_node_is() {
-        let hosts = Hosts { nodes: 1..2000, are_isolated: false };
+        let hosts = Hosts { nodes: 1..2000, are_isolated: false, has_own_localhost: false };
         for (node, ip) in
             [(1, "127.77.0.2"), (254, "127.77.0.255"), (255, "127.77.1.0"), (1999, "127.77.7.208")]
         {
@@ -93,7 +100,8 @@ mod tests {
         ] {
             let socket = Endpoint { node: 1, address: local.parse().unwrap() };
             for (are_isolated, expected) in [(false, Some(shared)), (true, isolated)] {
-                let source = Hosts { nodes: 0..2, are_isolated }.source(socket, to.parse().unwrap());
+                let source = Hosts { nodes: 0..2, are_isolated, has_own_localhost: false }
+                    .source(socket, to.parse().unwrap());
                 assert_eq!(source, expected.map(|address| address.parse().unwrap()), "{local} {to}");
             }
         }

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use super::Endpoint;
 use super::addresses::{Addresses, Binding, Protocol};
-use super::hosts::address_of;
+use super::hosts::{Hosts, address_of};
 use crate::workbench::text::format::{counted, thousands};
 
 /// Maximum entries of each table.
@@ -38,7 +38,7 @@ pub(crate) struct Incidents {
     /// Whether a further miss had no room.
     has_dropped_miss: bool,
     /// With `--isolate`: the ports at which a node has reached another one on loopback, with the sender and the receiver.
-    crossings: BTreeMap<(Protocol, u16, usize), usize>,
+    crossings: BTreeMap<(Protocol, u16, usize), Endpoint>,
     /// The first failure for each address, with its node.
     failed_binds: BTreeMap<(Protocol, SocketAddr), (BindFailure, usize)>,
     /// The node that ends the test, and the reason.
@@ -78,13 +78,13 @@ impl Incidents {
 
     /// Notes that an isolated node has reached another one at a loopback port. The bindings limit the number of entries.
     pub(crate) fn note_crossing(&mut self, from: usize, protocol: Protocol, to: Endpoint) {
-        self.crossings.insert((protocol, to.address.port(), from), to.node);
+        self.crossings.insert((protocol, to.address.port(), from), to);
     }
 
     /// Ends the test if traffic for a new binding may have reached an outside peer, or another node.
     pub(crate) fn note_bind(&mut self, binding: &Binding) {
         let Binding { node, protocol, address, .. } = *binding;
-        if let Some(other) = self.crossings.get(&(protocol, address.port(), node)) {
+        if let Some(Endpoint { node: other, .. }) = self.crossings.get(&(protocol, address.port(), node)) {
             let reason = format!(
                 "it bound {address} ({protocol}) after it had reached n{other} at that port of localhost; send to the \
                  address of the node, {}",
@@ -112,7 +112,17 @@ impl Incidents {
 
     /// Returns the notes for the summary. `addresses` are those at the end of the test.
     pub(crate) fn notes(&self, addresses: &Addresses) -> Vec<String> {
-        [self.peer_notes(), self.bind_notes(), self.miss_notes(addresses)].concat()
+        let crossing = Vec::from_iter(self.crossing_note());
+        [crossing, self.peer_notes(), self.bind_notes(&addresses.hosts), self.miss_notes(addresses)].concat()
+    }
+
+    /// Names one case in which localhost has led to another node. That can hide a server that never started.
+    pub(crate) fn crossing_note(&self) -> Option<String> {
+        let (&(protocol, _, from), Endpoint { node, address }) = self.crossings.first_key_value()?;
+        Some(format!(
+            "n{from} sent to {address} ({protocol}) and reached n{node}, which has that port; with --hosts, localhost is \
+             always the node's own"
+        ))
     }
 
     fn peer_notes(&self) -> Vec<String> {
@@ -122,11 +132,14 @@ impl Incidents {
         first_notes(notes, PEER_NOTES_MAX, "outside peer")
     }
 
-    fn bind_notes(&self) -> Vec<String> {
+    fn bind_notes(&self, hosts: &Hosts) -> Vec<String> {
         let mut binds: Vec<_> = self.failed_binds.iter().collect();
         binds.sort_by_key(|(_, (failure, _))| failure);
         let notes = binds.iter().map(|&(&(protocol, address), &(failure, node))| {
-            format!("n{node} could not bind {address} ({protocol}): {}", describe_failure(failure, node))
+            format!(
+                "n{node} could not bind {address} ({protocol}): {}",
+                describe_failure(failure, node, hosts)
+            )
         });
         first_notes(notes, NOTES_MAX, "failed bind")
     }
@@ -157,26 +170,28 @@ fn first_notes(notes: impl ExactSizeIterator<Item = String>, max: usize, kind: &
 }
 
 fn describe_miss(addresses: &Addresses, node: usize, protocol: Protocol, to: SocketAddr) -> String {
-    let hosts = &addresses.hosts;
+    let (hosts, flag) = (&addresses.hosts, addresses.hosts.flag());
     let reason = if !to.ip().is_loopback() {
-        "--isolate refuses peers outside the test"
+        format!("{flag} refuses peers outside the test")
     } else if !hosts.are_isolated {
-        "no node has bound it, and the addresses and ports of nodes do not lead outside the test"
+        "no node has bound it, and the addresses and ports of nodes do not lead outside the test".to_owned()
     } else if hosts.is_local(node, to.ip()) {
-        "it has not bound this address; with --isolate, the other nodes have their own addresses, and outside peers are refused"
+        format!(
+            "it has not bound this address; with {flag}, the other nodes have their own addresses, and outside peers are refused"
+        )
     } else {
-        "no node has bound it, and --isolate refuses peers outside the test"
+        format!("no node has bound it, and {flag} refuses peers outside the test")
     };
     format!("n{node} could not reach {to} ({protocol}): {reason}")
 }
 
-fn describe_failure(failure: BindFailure, node: usize) -> String {
+fn describe_failure(failure: BindFailure, node: usize, hosts: &Hosts) -> String {
     match failure {
         BindFailure::OtherNode(holder) => {
             format!("n{holder} has that port; with --isolate, each node has its own ports")
         }
         BindFailure::NotLocal => {
-            format!("with --isolate, its address is {}, as in MESSENGER_ADDRESS", address_of(node))
+            format!("with {}, its address is {}, as in MESSENGER_ADDRESS", hosts.flag(), address_of(node))
         }
         BindFailure::OwnSocket => format!("another socket of n{node} has that port"),
         BindFailure::Machine(errno) => {
@@ -192,7 +207,6 @@ fn describe_failure(failure: BindFailure, node: usize) -> String {
 mod tests {
     use super::*;
     use crate::workbench::relay::addresses::BindOptions;
-    use crate::workbench::relay::hosts::Hosts;
 
     fn binding(protocol: Protocol, address: &str) -> Binding {
         let (address, options) = (address.parse().unwrap(), BindOptions::default());
@@ -230,7 +244,8 @@ mod tests {
 
     #[test]
     fn an_address_that_is_bound_later_has_no_note() {
-        let mut addresses = Addresses::new(Hosts { nodes: 0..2, are_isolated: true });
+        let mut addresses =
+            Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
         let mut incidents = Incidents::default();
         for (node, to) in [(0, "127.77.0.2:80"), (1, "[::1]:80"), (1, "127.0.0.1:80"), (0, "127.0.0.1:80")] {
             incidents.note_miss(node, Protocol::Tcp, to.parse().unwrap());
@@ -242,7 +257,8 @@ mod tests {
 
     #[test]
     fn a_miss_beyond_the_limit_has_a_note_even_if_all_earlier_addresses_are_bound_later() {
-        let mut addresses = Addresses::new(Hosts { nodes: 0..2, are_isolated: true });
+        let mut addresses =
+            Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
         let mut incidents = Incidents::default();
         for port in (1..).take(ENTRIES_MAX).chain([1]) {
             let address = format!("127.77.0.2:{port}");

@@ -5,18 +5,18 @@
 //!
 //! # Addresses
 //!
-//! The addresses of nodes count up from `127.77.0.1`: n255 has `127.77.1.0`. With `--isolate`:
+//! The addresses of nodes count up from `127.77.0.1`: n255 has `127.77.1.0`. With `--hosts` or `--isolate`:
 //!
 //! - A node binds its own address, a loopback address outside `127.77.0.0/16`, `0.0.0.0` or `::`, with any port.
 //! - The address of a node leads to that node. Other loopback addresses normally lead to the sender.
-//! - Such an address leads to another node that has bound the port, if the nodes use different ports: the sender has not
+//! - With `--isolate`, such an address leads to another node that has bound the port, if the nodes use different ports: the sender has not
 //!   bound that port, but has bound one below 61000 that the other node lacks. If the sender binds the port later, the
 //!   verdict is unknown.
 //! - A socket without an address of its own sends from the node's address. If its destination is `127.0.0.1` or `::1`, that
 //!   is also its source.
 //! - All other addresses fail with `ENETUNREACH`. So does traffic to an unbound port 53 outside `127.77.0.0/16`.
 //!
-//! Without `--isolate`:
+//! Without these flags:
 //!
 //! - A node binds any loopback address, `0.0.0.0` or `::`, with a port that no other node has there.
 //! - A loopback address leads to the node that has bound it, and nowhere if a node has bound the port at another address.

@@ -165,7 +165,7 @@ impl Plan {
             members.push(("init_timeout", json!(text(timeout))));
         }
         if settings.search.isolates_nodes {
-            members.push(("isolate", json!(true)));
+            members.push((if settings.search.has_own_localhost { "hosts" } else { "isolate" }, json!(true)));
         }
         if !settings.search.requirements.is_empty() {
             members.push(("require", json!(settings.search.requirements)));
@@ -174,7 +174,14 @@ impl Plan {
         // A plan has the oldest version that can describe it.
         let is_version_1 =
             members.len() == count_in_version_1 && settings.latency.spread != Distribution::Local;
-        members.insert(0, ("version", json!(if is_version_1 { 1 } else { VERSION })));
+        let version = if settings.search.has_own_localhost {
+            3
+        } else if is_version_1 {
+            1
+        } else {
+            2
+        };
+        members.insert(0, ("version", json!(version)));
         members
     }
 
@@ -326,7 +333,7 @@ impl PlannedOperation {
 }
 
 /// The latest version of the format.
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
 
 /// The member that plans of all versions have.
 #[derive(Deserialize)]
@@ -337,6 +344,7 @@ struct Format {
 /// The members of `plan.json`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
+#[allow(clippy::struct_excessive_bools, reason = "they are fields of the format")]
 struct File {
     workload: String,
     #[serde(rename = "version")]
@@ -371,6 +379,8 @@ struct File {
     #[serde(default)]
     isolate: bool,
     #[serde(default)]
+    hosts: bool,
+    #[serde(default)]
     require: Requirements,
     #[serde(default)]
     faults: Vec<String>,
@@ -395,7 +405,8 @@ impl File {
         settings.search.requires_progress = self.requires_progress;
         settings.search.orders_links = self.ordered_links;
         settings.search.start_seed = self.start_seed;
-        settings.search.isolates_nodes = self.isolate;
+        settings.search.isolates_nodes = self.isolate || self.hosts;
+        settings.search.has_own_localhost = self.hosts;
         settings.search.requirements = self.require;
 
         if let Some(json) = &self.rate {

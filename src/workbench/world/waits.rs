@@ -20,6 +20,8 @@ pub(crate) struct Waits {
     pub(crate) reaches_machine: bool,
     /// The addresses and protocols of the programs outside the test that nodes have reached.
     pub(crate) outside_peers: Vec<String>,
+    /// The note that localhost has led to another node.
+    pub(crate) crossing: Option<String>,
     /// What nodes have changed outside their data folders under a name with a process id.
     pub(crate) files_named_by_ids: BTreeSet<PathBuf>,
     /// The latest stalls of a test in real time, in the order of their ends.

@@ -120,6 +120,14 @@ def own_ports(number, late=None):
         time.sleep(0.5)
 
 
+def connected(_number, sends=None):
+    """Connects a UDP socket to a port without a server, as `getaddrinfo` does."""
+    own = udp()
+    own.connect(("127.0.0.1", PORT))
+    if sends:
+        own.send(b"x")
+
+
 def fast_open(number):
     if number == 0:
         result(outcome(socket.socket().sendto, b"x", socket.MSG_FASTOPEN, ("127.0.0.1", PORT)))

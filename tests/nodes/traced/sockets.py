@@ -103,13 +103,17 @@ def stream(number, megabytes):
     result("intact" if peer.recv(64) == digest.digest() else "damaged", f"after {sent - STARTED:.0f} s")
 
 
-def crash(number):
-    """A fault crashes n0 between 1 s and 2 s."""
+def crash(number, state=None):
+    """A fault crashes n0 between 1 s and 2 s. Its socket can have `unread` bytes, or a `linger` of 0."""
     peer = connection(number)
     if number == 0:
+        if state == "linger":
+            peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         time.sleep(9)
         return
 
+    if state == "unread":
+        peer.send(b"x")
     peer.settimeout(2)
     result(outcome(lambda: peer.recv(1)))
     result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))

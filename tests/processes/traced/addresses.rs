@@ -245,10 +245,35 @@ fn an_isolated_node_reaches_a_unix_socket_of_the_machine() {
 fn isolated_nodes_with_ports_of_their_own_reach_each_other_on_localhost() {
     let Some(tested) = run_valid(" --isolate", "own_ports") else { return };
     assert_eq!(tested.results[1], ["ok"]);
+    let note = "n1 sent to 127.0.0.1:PORT (TCP) and reached n0, which has that port; with --hosts";
+    assert!(tested.output.contains(note), "{}", tested.output);
+    let search =
+        run("explore --seeds 1 --nemesis none --isolate", Server::new("127.0.0.1").port, "own_ports")
+            .unwrap();
+    assert!(search.output.contains(note), "{}", search.output);
 
     let server = Server::new("127.0.0.1");
     let Tested { status, output, .. } =
         run("test --seed 1 --isolate", server.port, "own_ports late").unwrap();
     assert!(status == 2 && output.contains("after it had reached n0 at that port"), "{output}");
     assert!(!server.was_reached());
+}
+
+#[test]
+fn the_localhost_of_a_host_leads_to_no_other_node() {
+    let Some(tested) = run_valid(" --hosts", "own_ports") else { return };
+    assert_eq!(tested.results[1], ["ECONNREFUSED"]);
+    assert!(
+        tested
+            .output
+            .contains("n1 could not reach 127.0.0.1:PORT (TCP): it has not bound this address; with --hosts")
+    );
+}
+
+#[test]
+fn a_connected_udp_socket_gets_a_note_only_if_it_sends() {
+    for (scenario, has_note) in [("connected", false), ("connected sends", true)] {
+        let Some(Tested { output, .. }) = run_valid(" --hosts", scenario) else { return };
+        assert_eq!(output.contains("could not reach"), has_note, "{output}");
+    }
 }

@@ -77,15 +77,30 @@ fn a_test_waits_for_a_slow_restart() {
 }
 
 #[test]
-fn only_a_plan_with_one_of_the_settings_needs_version_2_for_them() {
+fn only_a_plan_with_one_of_the_settings_needs_their_version() {
     let Some(folder) = with_node("versions") else { return };
-    for (fields, version) in [("", 1), (r#","isolate":true"#, 2), (r#","init_timeout":"20s""#, 2)] {
+    for (fields, version) in
+        [("", 1), (r#","isolate":true"#, 2), (r#","init_timeout":"20s""#, 2), (r#","hosts":true"#, 3)]
+    {
         let plan = format!(r#"{{"workload":"echo","nodes":1,"time_limit":"1s"{fields}}}"#);
         fs::write(folder.join("plan.json"), plan).unwrap();
         run_in(&folder, "test --sim --plan plan.json --bin ./node.py -- sleep 0", 0);
         let written = latest_plan(&folder);
         assert_eq!(written["version"], version);
-        assert_eq!(written.get("isolate").is_some(), fields.contains("isolate"));
+        for key in ["isolate", "hosts"] {
+            assert_eq!(written.get(key).is_some(), fields.contains(key));
+        }
+    }
+}
+
+#[test]
+fn each_command_applies_the_key_hosts() {
+    let Some(folder) = with_node("hosts") else { return };
+    let project = "bin = './node.py'\nargs = ['sleep', '0']\nhosts = true\nsim = true\n";
+    fs::write(folder.join("messenger.toml"), project).unwrap();
+    for words in ["test -w echo --time-limit 1", "test --task 1", "grade gossip-glomers --task 1"] {
+        assert!(!run_in(&folder, words, 0).contains("not verified"));
+        assert_eq!(latest_plan(&folder)["hosts"], true, "{words}");
     }
 }
 

@@ -98,13 +98,16 @@ fn a_stream_of_100_megabytes_arrives_intact_under_each_fault() {
 }
 
 #[test]
-fn a_kill_resets_a_connection_and_a_power_loss_only_after_the_next_bytes() {
-    for (fault, expected) in [
-        ("kill n0 at 1s for 0.5s", ["ECONNRESET", "EPIPE b''"]),
-        ("power-loss n0 at 1s for 0.5s", ["timeout", "1 ECONNRESET"]),
+fn a_kill_closes_a_connection_and_a_power_loss_resets_it_after_the_next_bytes() {
+    const KILL: &str = "kill n0 at 1s for 0.5s";
+    for (scenario, fault, expected) in [
+        ("crash", KILL, ["b''", "1 b''"]),
+        ("crash unread", KILL, ["ECONNRESET", "EPIPE b''"]),
+        ("crash linger", KILL, ["ECONNRESET", "EPIPE b''"]),
+        ("crash", "power-loss n0 at 1s for 0.5s", ["timeout", "1 ECONNRESET"]),
     ] {
-        let Some(tested) = Tested::new("crash", &[fault]) else { return };
-        assert_eq!(tested.results("n1"), expected, "{fault}");
+        let Some(tested) = Tested::new(scenario, &[fault]) else { return };
+        assert_eq!(tested.results("n1"), expected, "{scenario}: {fault}");
     }
 }
 

@@ -17,8 +17,9 @@ pub(super) const WITHOUT_KEY: [&str; 9] =
     ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
 
 /// What `grade` uses apart from the program. The other settings belong to its tasks.
-const OF_GRADE: [&str; 11] = [
+const OF_GRADE: [&str; 12] = [
     "sim",
+    "hosts",
     "isolate",
     "json",
     "verbose",
@@ -125,7 +126,7 @@ impl<'a> Given<'a> {
         match flag.get_id().as_str() {
             "sim" => flags.value("--rate").is_some_and(|rate| rate == "max"),
             // The failures of messenger's own nodes do not belong to the project.
-            "regressions" | "real_time" | "new_starts" | "isolate" => flags.iter().any(is_own_node),
+            "regressions" | "real_time" | "new_starts" | "hosts" | "isolate" => flags.iter().any(is_own_node),
             "task" => has_typed_test,
             "seed" | "first_seed" | "test_count" => has_test,
             id if NodesArgs::IDS.contains(&id) => has_test || flags.iter().any(names_nodes),

@@ -35,6 +35,7 @@ impl DataFolder {
 pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
     let mut default = Settings::default();
     default.search.isolates_nodes = fixed.search.isolates_nodes;
+    default.search.has_own_localhost = fixed.search.has_own_localhost;
     default.search.init_timeout = fixed.search.init_timeout;
 
     let (time_limit, recovery) = match driver {

@@ -34,6 +34,9 @@ pub(crate) struct Findings {
     /// The programs outside the test that nodes have reached. An entry above the maximum stands for all further ones.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     outside_peers: BTreeSet<String>,
+    /// The note of a seed in which localhost has led to another node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) crossing: Option<String>,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -134,6 +137,7 @@ impl Findings {
         self.messages = self.messages.saturating_add(shard.messages);
         self.effects.add(shard.effects);
         self.add_outside_peers(shard.outside_peers);
+        self.crossing = self.crossing.take().or(shard.crossing);
         for (fault, count) in shard.faults {
             self.add_faults(fault, count);
         }

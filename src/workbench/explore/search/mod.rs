@@ -266,6 +266,8 @@ impl<'a, O: Observer> Search<'a, O> {
         let mut state = self.state();
         state.findings.add_counts(&tried);
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
+        state.findings.crossing =
+            state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());
         if is_new_unknown {
             state.findings.unknown.set_references(seed, references.clone());
         }

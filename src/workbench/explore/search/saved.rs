@@ -25,6 +25,7 @@ pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
         && saved.search.requirements.iter().all(is_required)
         && (saved.search.orders_links || !fixed.search.orders_links)
         && saved.search.isolates_nodes == fixed.search.isolates_nodes
+        && (fixed.search.has_own_localhost || !saved.search.has_own_localhost)
         && saved.init_timeout() >= fixed.init_timeout()
         && (drawn.nodes || saved.nodes == fixed.nodes)
         && (drawn.latency || saved.latency.mean <= fixed.latency.mean)

@@ -256,15 +256,11 @@ impl Ends {
         Taken::All
     }
 
-    /// Closes the ends of a node. Returns the flows of those that have a peer.
-    pub(super) fn remove_node(&mut self, node: usize) -> Vec<Flow> {
-        let own = self
-            .by_flow
-            .iter()
-            .filter(|(flow, end)| flow.from.node == node && end.stream.borrow().has_peer());
-        let flows = own.map(|(&flow, _)| flow).collect();
-        self.by_flow.retain(|flow, _| flow.from.node != node);
-        flows
+    /// Closes the ends of a killed node. If its host has power, those with a peer at another node stay, as after `close`.
+    pub(super) fn remove_node(&mut self, node: usize, has_power: bool) {
+        self.by_flow.retain(|flow, end| {
+            flow.from.node != node || (has_power && flow.to.node != node && end.stream.borrow().has_peer())
+        });
     }
 }
 

@@ -220,17 +220,16 @@ impl Sockets {
         }
     }
 
-    /// Forgets the sockets of a killed node. Returns the flows that it had not closed.
-    pub(crate) fn remove_node(&self, node: usize) -> Vec<Flow> {
+    /// Forgets the sockets of a killed node. If its host has power, [`collect`](Self::collect) returns the ends of its flows.
+    pub(crate) fn remove_node(&self, node: usize, has_power: bool) {
         let _guard = self.are_used().then(|| SPAWNS.exclude());
         let shared = &mut *self.lock();
         shared.table.remove_node(node);
         shared.requests.remove_node(node);
         shared.handovers.remove(&node);
-        let mut flows = shared.ends.remove_node(node);
+        shared.ends.remove_node(node, has_power);
         shared.local.pump(node, &mut shared.ends);
-        flows.retain(|flow| flow.to.node != node);
-        flows
+        shared.unread.insert(node);
     }
 
     /// Takes the node that ends the test because of an outside peer, and the reason as a clause.
@@ -240,6 +239,10 @@ impl Sockets {
 
     pub(crate) fn outside_peers(&self) -> Vec<String> {
         self.lock().table.incidents.peer_names()
+    }
+
+    pub(crate) fn crossing_note(&self) -> Option<String> {
+        self.lock().table.incidents.crossing_note()
     }
 
     /// The notes about addresses for the summary of the test.

@@ -98,6 +98,11 @@ impl OpenSockets {
     }
 }
 
+/// Whether an address is that of a name server. Some programs look up their host name at the start, but work without a response.
+const fn is_lookup(to: SocketAddr) -> bool {
+    to.port() == DNS_PORT && !is_in_network(to.ip())
+}
+
 impl Table {
     pub(super) fn new(hosts: Hosts) -> Self {
         Self { addresses: Addresses::new(hosts), ..Self::default() }
@@ -231,9 +236,22 @@ impl Table {
         self.addresses.route(from, protocol, to, |inode| self.sockets.contains(inode))
     }
 
-    /// Like [`route`](Self::route), for a call that connects or sends. Notes a destination that no node has bound.
+    /// Like [`route`](Self::route), for a call that connects or sends.
     ///
     /// Fails if `--isolate` refuses another machine or a name server. A resolver needs an error, or it waits.
+    pub(crate) fn checked_route(
+        &self,
+        from: usize,
+        protocol: Protocol,
+        to: SocketAddr,
+    ) -> Result<Route, Error> {
+        let route = self.route(from, protocol, to);
+        let is_refused = (is_lookup(to) || !to.ip().is_loopback()) && self.is_miss(from, protocol, to, route);
+        if is_refused { Err(Error::Errno(libc::ENETUNREACH)) } else { Ok(route) }
+    }
+
+    /// Like [`checked_route`](Self::checked_route), for a call that sends. Notes a destination that no node has bound, or that
+    /// is the localhost of another node.
     pub(crate) fn approach(
         &mut self,
         from: usize,
@@ -247,16 +265,17 @@ impl Table {
         {
             self.incidents.note_crossing(from, protocol, Endpoint { node, address: to });
         }
-        if route == Route::Outside || self.addresses.is_served(from, protocol, to) {
+        if !self.is_miss(from, protocol, to, route) {
             return Ok(route);
         }
-
-        // Some programs look up their host name at the start, but work without a response.
-        let is_lookup = to.port() == DNS_PORT && !is_in_network(to.ip());
-        if !is_lookup {
+        if !is_lookup(to) {
             self.incidents.note_miss(from, protocol, to);
         }
-        if is_lookup || !to.ip().is_loopback() { Err(Error::Errno(libc::ENETUNREACH)) } else { Ok(route) }
+        self.checked_route(from, protocol, to)
+    }
+
+    fn is_miss(&self, from: usize, protocol: Protocol, to: SocketAddr, route: Route) -> bool {
+        route != Route::Outside && !self.addresses.is_served(from, protocol, to)
     }
 
     /// The notes about addresses for the summary of the test.
@@ -307,7 +326,7 @@ mod tests {
 
     #[test]
     fn an_isolated_lookup_fails_unless_it_goes_to_the_address_of_a_node() {
-        let mut table = Table::new(Hosts { nodes: 0..2, are_isolated: true });
+        let mut table = Table::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
         let mut approach = |to: &str| table.approach(0, Protocol::Udp, to.parse().unwrap());
         assert!(matches!(approach("127.0.0.1:53"), Err(Error::Errno(libc::ENETUNREACH))));
         assert!(matches!(approach("127.77.0.2:53"), Ok(Route::Node(1))));

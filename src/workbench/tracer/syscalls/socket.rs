@@ -56,8 +56,11 @@ impl Node {
         }
         let real = Real::examine(self.threads[index].tid, int(fd))?;
         let to = address.and_then(sockaddr::destination);
-        let route =
-            to.or(address).map(|to| self.sockets.lock().table.approach(self.number, real.protocol, to));
+        let route = to.or(address).map(|to| match real.protocol {
+            Protocol::Tcp => self.sockets.lock().table.approach(self.number, Protocol::Tcp, to),
+            // This call sends nothing: `getaddrinfo` makes it to sort its results.
+            Protocol::Udp => self.sockets.lock().table.checked_route(self.number, Protocol::Udp, to),
+        });
         if let Some(Err(error)) = route {
             return Some(self.conclude(Err(error)));
         }

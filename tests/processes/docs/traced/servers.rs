@@ -28,7 +28,7 @@ fn run(
 #[test]
 #[ignore = "slow"]
 fn redis_with_sentinel_loses_writes_only_in_a_partition() {
-    let options = "test --isolate -w g-set --time-limit 18 --rate 10 --seed 1";
+    let options = "test --hosts -w g-set --time-limit 18 --rate 10 --seed 1";
     let test = |faults| run("redis-server", options, faults, &["redis_node.py"], &folder("sentinel"));
     let Some((status, output)) = test(&[]) else { return };
     assert_eq!(status, 0, "{output}");
@@ -58,7 +58,7 @@ fn the_adapter_on_the_page_runs() {
     let adapter = store.join("node.py");
     fs::write(&adapter, page.split("```python\n").nth(1).unwrap().split("```").next().unwrap()).unwrap();
 
-    let options = "test --isolate -w g-set --time-limit 3 --rate 10 --seed 1";
+    let options = "test --hosts -w g-set --time-limit 3 --rate 10 --seed 1";
     let Some((status, output)) = run("redis-server", options, &[], &[adapter.to_str().unwrap()], &store)
     else {
         return;
@@ -69,7 +69,7 @@ fn the_adapter_on_the_page_runs() {
 #[test]
 #[ignore = "slow"]
 fn only_the_serializable_reads_of_etcd_are_stale() {
-    let options = "test --isolate -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
+    let options = "test --hosts -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
     let test =
         |adapter| run("etcd", options, &["partition n0|n1,n2 at 3s for 4s"], adapter, &folder("etcd-reads"));
     let Some((status, output)) = test(&["etcd_node.py"]) else { return };
@@ -82,8 +82,7 @@ fn only_the_serializable_reads_of_etcd_are_stale() {
 #[test]
 #[ignore = "slow"]
 fn etcd_repeats_its_seeds_side_by_side() {
-    let options =
-        "explore --isolate -w lin-kv --time-limit 6 --rate 10 --seeds 2 --jobs 2 --check-determinism";
+    let options = "explore --hosts -w lin-kv --time-limit 6 --rate 10 --seeds 2 --jobs 2 --check-determinism";
     let faults =
         ["partition n0|n1,n2 at 2s for 1s", "kill n1 at 3s for 0.5s", "power-loss n2 at 4s for 0.5s"];
     let Some((status, output)) = run("etcd", options, &faults, &["etcd_node.py"], &folder("etcd-seeds"))
