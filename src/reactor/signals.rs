@@ -23,8 +23,8 @@ static REACTORS: AtomicUsize = AtomicUsize::new(0);
 /// Passes signals to the poll. If a handler loops, the reactor takes no signal, and a repeated one kills the process.
 pub(super) struct Signals {
     queue: signal_hook_mio::v1_0::Signals,
-    /// The first ending signal, and when the reactor took it.
-    first: Option<(i32, Instant)>,
+    /// When the reactor took the first ending signal.
+    first: Option<Instant>,
     repetition: Arc<Mutex<Repetition>>,
     /// The actions that read the flags of `repetition`.
     actions: Vec<SigId>,
@@ -108,10 +108,10 @@ impl Signals {
     }
 
     fn counts_ending_signal(&mut self, signal: i32) -> bool {
-        if let Some((_, taken)) = self.first {
-            return taken.elapsed() > SAME_SIGNAL;
+        if let Some(first) = self.first {
+            return first.elapsed() > SAME_SIGNAL;
         }
-        self.first = Some((signal, Instant::now()));
+        self.first = Some(Instant::now());
         update(&self.repetition, |state| state.is_responsive = true);
         if is_tested_process() {
             mark_as_old(&self.repetition, signal);
@@ -124,12 +124,9 @@ impl Signals {
         update(&self.repetition, |state| state.is_responsive = false);
         let result = handler();
         update(&self.repetition, |state| state.is_responsive = self.first.is_some());
-        if let Some((first, _)) = self.first {
-            // A quick repetition has waited for the handler, and would now seem late. Other signals return to the queue.
-            let others: Vec<_> = self.queue.pending().filter(|&signal| signal != first).collect();
-            for signal in others {
-                let _ = low_level::raise(signal);
-            }
+        // A quick repetition has waited for the handler, and would now seem late. A request for a report is no such signal.
+        if self.first.is_some() && self.queue.pending().filter(|&signal| signal == SIGUSR1).count() > 0 {
+            let _ = low_level::raise(SIGUSR1);
         }
         result
     }
@@ -139,7 +136,7 @@ impl Drop for Signals {
     fn drop(&mut self) {
         // The repetition of the first signal can still be on its way.
         let _ = self.take();
-        let wait = self.first.and_then(|(_, taken)| SAME_SIGNAL.checked_sub(taken.elapsed()));
+        let wait = self.first.and_then(|first| SAME_SIGNAL.checked_sub(first.elapsed()));
         if wait.is_none_or(|wait| restore_default_effect_after(wait).is_err()) {
             has_default_effect().store(true, Ordering::SeqCst);
         }

@@ -6,7 +6,7 @@ use std::time::{self, Instant};
 
 use log::info;
 use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
-use signal_hook::consts::SIGTERM;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::low_level::raise;
 
 const WORK: time::Duration = time::Duration::from_millis(400);
@@ -15,6 +15,7 @@ const WORK: time::Duration = time::Duration::from_millis(400);
 struct Misbehaving {
     loops_at_shutdown: bool,
     signals_at_shutdown: bool,
+    has_long_shutdown: bool,
 }
 
 static SIGNALS_AT_EXIT: AtomicBool = AtomicBool::new(false);
@@ -52,6 +53,7 @@ impl Handler for Misbehaving {
             "abort" => panic_twice(),
             "loop" => loop_after("the handler loops"),
             "loop_at_shutdown" => self.loops_at_shutdown = true,
+            "long_shutdown" => self.has_long_shutdown = true,
             "signal_twice" => {
                 signal();
                 match &*request.string("second")? {
@@ -65,8 +67,13 @@ impl Handler for Misbehaving {
         cx.reply(request, "done").send()
     }
 
-    fn on_shutdown(&mut self, _: &mut Context<'_, Self>) {
+    fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         info!("shut down");
+        if self.has_long_shutdown {
+            raise(SIGINT).expect("it is a signal");
+            sleep(WORK);
+            cx.message("n2", "bye").field("text", "x".repeat(1_000_000)).send().expect("n2 is a peer");
+        }
         if self.signals_at_shutdown {
             signal();
         }
