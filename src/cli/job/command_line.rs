@@ -40,7 +40,10 @@ impl<'a> CommandLine<'a> {
     ) -> Result<(C, Self), ExitCode> {
         let typed: Vec<_> = env::args_os().skip(1).collect();
         let given: Vec<_> = typed.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-        let is_help = given.iter().any(|word| matches!(word.as_str(), "-h" | "--help"));
+        let is_help = given
+            .iter()
+            .take_while(|word| *word != "--")
+            .any(|word| matches!(word.as_str(), "-h" | "--help"));
         if let Some(junit) = values_of("--junit", &typed).last().filter(|_| !is_help) {
             forget_success(Path::new(junit)).map_err(|error| exit_code(Err(error)))?;
         }

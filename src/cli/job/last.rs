@@ -76,7 +76,8 @@ fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flag
         let Some(cut) = origin.filter(|origin| origin.is_cut() && !origin.outcome.flags.is_empty()) else {
             break;
         };
-        flags = cut.flags(line)?;
+        let (whole, task) = (cut.flags(line)?, flags.only(&TASK_FLAGS));
+        flags = if task.is_empty() { whole } else { whole.without(&TASK_FLAGS).chain(&task) };
     }
     Ok(flags)
 }

@@ -87,7 +87,8 @@ impl Search {
 
         let rules = task::flags(&task, line)?.only(&OF_TASK);
         let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
-        let changes = task::changes_to(&rules, flags, line);
+        let job_of = |flags: &Flags| line.parse::<ExploreArgs>(flags.words()).ok().map(|(args, _)| args.job);
+        let changes = task::changes_to(&rules, flags, job_of);
         let (args, _) = line.parse(task::under(&rules, flags).words())?;
         Ok(Self { args, task: Some(task), changes })
     }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags};
 use super::nodes::names_nodes;
-use super::options::is_setting;
+use super::options::{JobArgs, is_setting};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::{Suite, Task};
@@ -123,16 +123,17 @@ pub(super) fn under(rules: &Flags, given: &Flags) -> Flags {
 
 /// Returns the given flags that make a test another one than that of `--task`.
 pub(super) fn changes(task: &Task, given: &Flags, line: &CommandLine<'_>) -> io::Result<Flags> {
-    Ok(changes_to(&flags(task, line)?, given, line))
+    Ok(changes_to(&flags(task, line)?, given, |flags| {
+        line.parse::<TestArgs>(flags.words()).ok().map(|(args, _)| args.job)
+    }))
 }
 
-/// Returns the given flags that make a test another one than that of `rules`, if they have `--task`.
-pub(super) fn changes_to(rules: &Flags, given: &Flags, line: &CommandLine<'_>) -> Flags {
+/// Returns the given flags that make a job another one than that of `rules`, if they have `--task`.
+pub(super) fn changes_to(rules: &Flags, given: &Flags, job_of: impl Fn(&Flags) -> Option<JobArgs>) -> Flags {
     if !given.has("--task") {
         return Flags::default();
     }
-    let test =
-        |flags: &Flags| line.parse::<TestArgs>(under(rules, flags).words()).ok().map(|(args, _)| args.job);
+    let test = |flags: &Flags| job_of(&under(rules, flags));
     let unchanged = test(&Flags::default());
     // Separate hosts keep a test from other programs, and make it no easier.
     let settings = given.filter(|flag| {

@@ -26,7 +26,7 @@ pub(in crate::cli) fn forget_success(path: &Path) -> io::Result<()> {
             text.is_empty() || path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("xml"));
         let refusal = || {
             invalid(format!(
-                "--junit {}: the file exists and is no XML; expected a file for the results",
+                "--junit {}: the file exists and has no JUnit results; expected a new file",
                 path.display()
             ))
         };

@@ -94,7 +94,7 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
 
     run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
     run_in(&root, LAST, 2);
-    run_in(&root, &format!("{EXPLORE} -- wrong"), 1);
+    run_in(&root, &format!("{EXPLORE} -- crash"), 1);
     assert_has(&run_in(&root, LAST, 0), "only the reduced test has passed");
 }
 
@@ -110,7 +110,10 @@ fn a_crash_in_a_final_read_leaves_no_plan_that_passes_without_operations() {
 fn junit_replaces_no_program() {
     let Some(root) = with_node("junit") else { return };
     let program = fs::read(root.join("node.py")).unwrap();
-    assert_has(&run_in(&root, "test -w echo --sim --junit ./node.py", 254), "is no XML");
+    assert_has(
+        &run_in(&root, "test -w echo --sim --junit ./node.py --bin true -- -h", 254),
+        "has no JUnit results",
+    );
     assert_eq!(fs::read(root.join("node.py")).unwrap(), program);
 }
 
@@ -132,7 +135,9 @@ fn results_say_whether_the_task_has_passed() {
 fn a_search_names_the_flags_that_change_its_task() {
     let root = folder("changes");
     assert!(!run_in(&root, "explore --task 3b --nemesis none --seeds 1", 0).contains("not verified"));
-    assert_has(&run_in(&root, "explore --task 3b --time-limit 20 --seeds 1", 0), "not verified");
+    for flag in ["--time-limit 20", "--rate 5"] {
+        assert_has(&run_in(&root, &format!("explore --task 3b {flag} --seeds 1"), 0), "not verified");
+    }
 }
 
 #[test]
