@@ -279,9 +279,10 @@ impl<'a> Brute<'a> {
                 }
             }
         }
-        let is_fractured =
-            |writer: usize| (0..count).any(|reader| steps[writer][reader][1] && steps[reader][writer][2]);
-        (cycles == Cycles::FracturedRead && (0..count).any(is_fractured))
+        let is_fractured = |(reader, _, key, values): (usize, usize, i64, &'a [i64])| {
+            self.shown(values).iter().any(|&value| steps[reader][self.write(key, value).unwrap().1][2])
+        };
+        (cycles == Cycles::FracturedRead && self.reads().any(is_fractured))
             || (0..count).any(|start| closes(&steps, cycles, &mut vec![start], &mut Vec::new()))
     }
 }

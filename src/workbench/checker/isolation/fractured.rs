@@ -3,7 +3,7 @@
 //! A list shows which appends a read missed. For a register, the other write has to precede the value that was read. A history
 //! is read atomic if these orders and its dependencies have no cycle (Biswas and Enea, 2019).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::cycle::members;
 use super::notes::Notes;
@@ -22,16 +22,16 @@ struct Omission {
     instead: u32,
 }
 
-/// Records the fractured reads. `dependencies` and `vertices` are those of [`Versions::dependencies`].
-pub(super) fn note(versions: &Versions<'_>, dependencies: &[Edge], vertices: u32, notes: &mut Notes) {
+/// Records the fractured reads.
+pub(super) fn note(versions: &Versions<'_>, notes: &mut Notes) {
     let history = versions.history;
     let omissions: Vec<_> =
         history.successful().flat_map(|(reader, _)| omissions_of(versions, reader)).collect();
     // The transaction that has to follow the writer. Nothing precedes an initial value, or an element that a list lacks.
     let later = |omission: &Omission| versions.writer(omission.instead).filter(|_| !history.has_lists);
 
-    let mut edges: Vec<_> =
-        dependencies.iter().copied().filter(|edge| edge.label & (kind::RW | kind::HUB) == 0).collect();
+    let (mut edges, vertices) = versions.dependencies();
+    edges.retain(|edge| edge.label & (kind::RW | kind::HUB) == 0);
     edges.extend(
         omissions.iter().filter_map(|omission| Some(Edge::new(omission.writer, later(omission)?, kind::WW))),
     );
@@ -57,17 +57,17 @@ pub(super) fn note(versions: &Versions<'_>, dependencies: &[Edge], vertices: u32
 /// Returns the writes that a transaction did not read, although it read their keys and another write of their transactions.
 fn omissions_of(versions: &Versions<'_>, reader: u32) -> Vec<Omission> {
     let history = versions.history;
-    let mut reads = BTreeMap::<u32, Vec<(&[u32], u32)>>::new();
+    let mut reads = BTreeMap::<u32, Vec<(BTreeSet<u32>, u32)>>::new();
     let mut sources = BTreeMap::new();
     for op in history.ops_of(reader) {
         let (Some(elements), key) = (history.elements(op), history.ops[op].key) else { continue };
         let newest = elements.last().copied().unwrap_or_else(|| versions.initial(key));
+        let source = |version: u32| versions.writer(version).filter(|&writer| writer != reader);
         // A read of an own or an uncommitted value of a register shows no order.
-        let source = versions.writer(newest).filter(|&writer| writer != reader);
-        if history.has_lists || elements.is_empty() || source.is_some() {
-            reads.entry(key).or_default().push((elements, newest));
+        if history.has_lists || elements.is_empty() || source(newest).is_some() {
+            reads.entry(key).or_default().push((elements.iter().copied().collect(), newest));
         }
-        sources.extend(source.map(|writer| (writer, newest)));
+        sources.extend(elements.iter().filter_map(|&element| Some((source(element)?, element))));
     }
 
     let mut omissions = Vec::new();
@@ -90,7 +90,9 @@ fn describe(versions: &Versions<'_>, omission: &Omission, needs_other_reads: boo
     let [seen, unseen, instead] = [seen, unseen, instead].map(|version| versions.value(version));
     let verb = versions.history.write_verb();
     let end = if needs_other_reads {
-        format!("read {instead} there, which other reads or writes place before {unseen}")
+        format!(
+            "read {instead} from key {unseen_key}, and other operations show that {instead} is older than {unseen}"
+        )
     } else {
         format!("missed {unseen}")
     };
@@ -116,6 +118,18 @@ mod tests {
         let sentence = "fractured read: c0 at 0.000 s appended 1 to key 8 and 2 to key 9; c1 at 0.000 s read 1, but missed 2";
         assert_eq!(check(Model::ReadAtomic).explain()[0], sentence);
         assert_eq!(check(Model::ReadCommitted).verdict, Verdict::Valid);
+        assert!(!check(Model::Serializable).explain().concat().contains("prefix"));
+    }
+
+    #[test]
+    fn a_later_append_hides_no_fractured_read() {
+        for history in
+            [&["w 8 1, w 9 1", "w 8 2, r 8 1 2, r 9"][..], &["w 8 1, w 9 1", "w 8 2", "r 8 1 2, r 9"]]
+        {
+            let results =
+                list_append::check(&mut Transactions::over_lists().with(history), &[Model::ReadAtomic]);
+            assert_eq!(results.verdict, Verdict::Invalid, "{history:?}");
+        }
     }
 
     #[test]

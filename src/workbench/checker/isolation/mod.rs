@@ -42,13 +42,6 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
         return results;
     }
 
-    // A model that forbids each missed dependency reports a fractured read as that cycle.
-    if is_forbidden(Anomaly::FracturedRead, models)
-        && !is_forbidden(Anomaly::Cycle(Class::GSingle, Order::Data), models)
-    {
-        fractured::note(versions, &edges, vertices, &mut notes);
-    }
-
     let orders = orders::needed_by(models);
     let graph = orders::graph(transactions, &orders, edges, vertices);
     let mut undecided = note_cycles(versions, &graph, &orders, &mut notes);
@@ -57,6 +50,17 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
             let (class, order) = model.cycles();
             undecided.insert(Anomaly::Cycle(class, order));
         }
+    }
+
+    // A model that forbids each missed dependency reports a fractured read as that cycle.
+    let missed_dependency = Anomaly::Cycle(Class::GSingle, Order::Data);
+    let is_reported =
+        is_forbidden(Anomaly::FracturedRead, models) && !is_forbidden(missed_dependency, models);
+    if is_reported || notes.by_anomaly.contains_key(&missed_dependency) {
+        let mut fractured = Notes::default();
+        fractured::note(versions, &mut fractured);
+        results.has_fractured_read = !fractured.by_anomaly.is_empty();
+        notes.by_anomaly.extend(fractured.by_anomaly.into_iter().filter(|_| is_reported));
     }
 
     results.findings = sorted_findings(notes, models);
@@ -87,6 +91,7 @@ fn initial_results(transactions: &Transactions, models: &[Model], dependencies: 
         undecided: Vec::new(),
         ambiguous: transactions.repeated_write(),
         has_lists: transactions.has_lists,
+        has_fractured_read: false,
         names: Arc::clone(&transactions.names),
     }
 }

@@ -38,6 +38,8 @@ pub struct IsolationResults {
     /// A key, and a value that several writes wrote to it. A read cannot identify its write, so the history is not checked.
     pub ambiguous: Option<(i64, i64)>,
     pub(crate) has_lists: bool,
+    /// Whether a fractured read was found. `findings` can have it as a cycle.
+    pub(crate) has_fractured_read: bool,
     /// The names of clients, values and times in texts and pictures.
     pub(crate) names: Arc<Names>,
 }
@@ -202,6 +204,7 @@ impl IsolationResults {
     /// Whether the model forbids an anomaly that was found.
     pub(super) fn violates(&self, model: Model) -> bool {
         self.findings.iter().any(|finding| model.forbids(finding.anomaly))
+            || (self.has_fractured_read && model.forbids(Anomaly::FracturedRead))
     }
 
     /// Returns the reason if the verdict is unknown because the history has nothing to check.
