@@ -165,11 +165,7 @@ impl Writer<'_> {
 
     /// Returns the kind of a line that explains the lead, unless an exception does.
     fn mistake_if(&self, is_explaining: bool) -> Kind {
-        short_if(is_explaining && !self.has_exception(), Kind::Mistake)
-    }
-
-    fn has_exception(&self) -> bool {
-        self.results.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake)
+        short_if(is_explaining && !self.results.exception_leads(), Kind::Mistake)
     }
 
     /// Adds sentences, of which only the first has this kind.
@@ -216,7 +212,7 @@ impl Writer<'_> {
     }
 
     fn logged(&mut self) {
-        let kind = if self.has_exception() { Kind::Mistake } else { Kind::Logged };
+        let kind = if self.results.exception_leads() { Kind::Mistake } else { Kind::Logged };
         let kind = short_if(self.leads(|reason| !matches!(reason, Reason::Unsupported(_))), kind);
         self.lines.add(kind, self.results.logged.cause.as_ref().map(|cause| &cause.sentence));
     }

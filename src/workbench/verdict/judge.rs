@@ -42,9 +42,6 @@ impl Results {
             let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
             self.losses = faults::losses(world, until);
             self.why = self.find_causes(world);
-            // An exception can be harmless, so a proven cause of an anomaly comes first.
-            let is_proven = self.reasons.first() == Some(&Reason::Anomaly) && self.remedy().is_some();
-            self.logged.cause.iter_mut().for_each(|logged| logged.is_mistake &= !is_proven);
         } else {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));

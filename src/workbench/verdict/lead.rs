@@ -1,6 +1,7 @@
 //! The most important finding of a test: its name, its count and its next step.
 
 use super::line::{Kind, Line, Lines};
+use super::why::ANOTHER_CASE;
 use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
@@ -121,32 +122,41 @@ impl Results {
             _ => lead(reason_name(reason)?, None, false),
         };
 
-        if self.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake) {
-            // A missing response is a consequence of the exception. The other causes need not be.
-            lead.has_cause &= *reason != Reason::Unresponsive;
+        if self.exception_leads() {
+            // The other causes can be consequences of the exception, but not the last input before it.
+            lead.has_cause &= matches!(reason, Reason::Ended(_));
             lead.name = EXCEPTION;
         }
         Some(lead)
     }
 
-    /// Returns the next step: the remedy for a cause that the test has shown, or else the next command.
-    pub(crate) fn help(&self, lead: &Lead<'_>) -> Option<String> {
-        let remedy = self.remedy().filter(|_| lead.has_cause && lead.name != EXCEPTION);
-        let is_own_cause =
-            OWN_CAUSES.contains(&lead.name) || !matches!(lead.reason, Reason::Anomaly | Reason::Unresponsive);
-        match remedy {
-            Some(remedy) => Some(remedy.to_owned()),
-            None if is_own_cause => catalog::next_step(lead.name, self.workload),
-            None if lead.name == "nonlinearizable" && self.servers.sent > 0 => Some(format!(
-                "{EVENTS}; if replicas keep a log, `agree!` finds the entry at which they differ"
-            )),
-            None => Some(format!("{EVENTS}; {}", usual_causes(lead.name))),
-        }
+    fn has_exception(&self) -> bool {
+        self.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake)
     }
 
-    /// The remedy for the first cause in the journal.
-    pub(super) fn remedy(&self) -> Option<&'static str> {
-        self.why.first()?.remedy
+    /// Whether an exception explains the verdict. It can be harmless, so the cause of an anomaly comes first.
+    pub(super) fn exception_leads(&self) -> bool {
+        let has_cause = self.main_reason() == Some(&Reason::Anomaly)
+            && !self.is_explained_by_isolation()
+            && self.why.first().is_some_and(|why| !why.sentence.starts_with(ANOTHER_CASE));
+        self.has_exception() && !has_cause
+    }
+
+    /// Returns the next step: the remedy for a cause that the test has shown, or else the next command.
+    pub(crate) fn help(&self, lead: &Lead<'_>) -> Option<String> {
+        let remedy =
+            self.why.first().and_then(|why| why.remedy).filter(|_| lead.has_cause && lead.name != EXCEPTION);
+        let is_own_cause =
+            OWN_CAUSES.contains(&lead.name) || !matches!(lead.reason, Reason::Anomaly | Reason::Unresponsive);
+        let step = match remedy {
+            Some(remedy) => remedy.to_owned(),
+            None if is_own_cause => return catalog::next_step(lead.name, self.workload),
+            None if lead.name == "nonlinearizable" && self.servers.sent > 0 => {
+                format!("{EVENTS}; if replicas keep a log, `agree!` finds the entry at which they differ")
+            }
+            None => format!("{EVENTS}; {}", usual_causes(lead.name)),
+        };
+        Some(if self.has_exception() { format!("first check the error on stderr; {step}") } else { step })
     }
 
     /// The first reason that decides the verdict, or the missing handler behind it.

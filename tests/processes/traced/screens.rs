@@ -229,10 +229,16 @@ fn a_call_that_blocks_its_node() {
 #[test]
 fn a_stale_read_in_a_test_and_in_its_history() {
     let Some(folder) = with_node() else { return };
-    let parts = ["INVALID", "not linearizable", "help: ", "help nonlinearizable"];
+    let parts = |help| ["INVALID", "not linearizable", help];
     let words = format!("test -w lin-kv {SHORT} --rate 20 --concurrency 2n -- local-read");
-    assert_screen(&folder, "stale-read", &words, 1, &parts);
-    assert_screen(&folder, "check", "check -w lin-kv store/latest/history.jsonl", 1, &parts);
+    assert_screen(&folder, "stale-read", &words, 1, &parts("help: read the events"));
+    assert_screen(
+        &folder,
+        "check",
+        "check -w lin-kv store/latest/history.jsonl",
+        1,
+        &parts("help: `messenger help nonlinearizable`"),
+    );
 }
 
 #[test]

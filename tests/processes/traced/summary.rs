@@ -385,9 +385,20 @@ def handle(message, body):
 fn the_next_step_follows_the_cause() {
     const PARTITION: &str = " --fault partition,n0|n1,at,1s,for,2s";
     for (on_gossip, fault, finding, help) in [
-        (r#"values.append(body["message"]); body["msg_id"]"#, PARTITION, "lost", "send each value again"),
-        (r#"values.append(body["mesage"])"#, "", "exception", "fix this error"),
+        (
+            r#"values.append(body["message"]); body["msg_id"]"#,
+            PARTITION,
+            "lost",
+            "first check the error on stderr; send each value",
+        ),
+        (
+            r#"values.append(body["mesage"])"#,
+            "",
+            "lost-without-fault",
+            "first check the error on stderr; read",
+        ),
         ("pass", PARTITION, "lost", "read the events with"),
+        (r#"values.append(body["message"])"#, PARTITION, "lost", "send each value again"),
     ] {
         let Some(project) = Project::new("next-step", &SENDS_ONCE.replace("ON_GOSSIP", on_gossip)) else {
             return;
@@ -412,7 +423,7 @@ fn a_duplicate_id_that_a_float_holds_is_named() {
         );
         let Some(project) = Project::new("float", &handle) else { return };
         let output = project.test_node("-w unique-ids --node-count 1 --time-limit 2", 1);
-        assert_eq!(output.contains("is above 2^53, and a float holds it"), is_rounded, "{output}");
+        assert_eq!(output.contains("why: possibly rounded: "), is_rounded, "{output}");
     }
 }
 

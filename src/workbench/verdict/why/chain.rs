@@ -75,7 +75,7 @@ fn describe_if<'a>(
 ) -> Option<Why> {
     let (call, arrived) = evidence.request(*operations.first()?)?;
     let chain = Chain::of(evidence, call);
-    if chain.links.is_empty() || !is_irregular(&chain) {
+    if !is_irregular(&chain) {
         return None;
     }
 
@@ -176,30 +176,23 @@ impl<'a> Chain<'a> {
         self.links.iter().any(|link| link.call.request.received.len() > 1)
     }
 
-    /// Lists the calls, and counts the other messages that their nodes sent. Returns `None` if there is only this count.
+    /// Lists the calls, and counts the other messages that their nodes sent. Returns `None` if there is no call.
     pub(super) fn describe(&self) -> Option<String> {
         let mut clauses: Vec<_> = self.steps().iter().map(Step::describe).collect();
         if clauses.len() > STEPS_MAX {
             clauses.splice(1..clauses.len() - 1, ["…".to_owned()]);
         }
 
-        let Call { request, kind, response } = self.root;
+        let Call { kind, response, .. } = self.root;
         let when = if response.is_some() { format!("during the {kind}") } else { "after that".to_owned() };
         let others = self.other_messages();
         let (senders, receivers): (Vec<_>, Vec<_>) =
             others.values().map(|entry| (entry.src, entry.dest)).unzip();
-        match (self.links.is_empty(), others.len()) {
-            (true, 0) => {
-                clauses.push(format!("{} sent no message to a node or a service {when}", request.dest));
-            }
-            (true, _) => return None,
-            (false, 0) => {}
-            (false, count) => {
-                let count = counted(count, "other message");
-                clauses.push(format!("{} sent {count} to {} {when}", names(&senders), names(&receivers)));
-            }
+        if !others.is_empty() {
+            let count = counted(others.len(), "other message");
+            clauses.push(format!("{} sent {count} to {} {when}", names(&senders), names(&receivers)));
         }
-        Some(clauses.join("; "))
+        (!self.links.is_empty()).then(|| clauses.join("; "))
     }
 
     /// The messages outside the chain that a node sent while it had a request of the chain, by their ids.

@@ -50,10 +50,10 @@ pub(super) fn rounded(evidence: &Evidence<'_>, first: usize, again: usize, id: &
         return None;
     }
     let sentence = format!(
-        "{id} is above 2^53, and a float holds it, as it does each such id of this test; Maelstrom's Go library rounds \
-         each number of a response to a float"
+        "possibly rounded: {id} is above 2^53 and has the digits of a float, as each such id of this test has. Maelstrom's \
+         Go library rounds each number of a response"
     );
-    let remedy = "return each id as a string, which has the node's name and a counter";
+    let remedy = "return each id as a string with the node's name and a counter, which no float can round";
     Some(Why::new(sentence, &[], &[first, again]).with_remedy(remedy))
 }
 

@@ -3,7 +3,7 @@
 use super::calls::{Call, arrival, has_arrived, is_error};
 use super::chain::names;
 use super::evidence::Evidence;
-use super::reason::{RETRY, STORE, Why};
+use super::reason::{STORE, Why};
 use super::sockets;
 use super::unique::Unique;
 use crate::time::Instant;
@@ -43,10 +43,9 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed, add: &Call<'_>, read
 }
 
 impl<'a> Search<'a> {
-    /// Creates a cause from a sentence, and the message that it is about. A dropped message needs a retry.
+    /// Creates a cause from a sentence, and the message that it is about.
     fn cause(&self, sentence: String, message: Option<&Entry>) -> Why {
-        let why = Why::new(sentence, message.as_slice(), &[self.missed.write, self.missed.read]);
-        why.with_remedy(message.is_some_and(Entry::is_lost).then_some(RETRY))
+        Why::new(sentence, message.as_slice(), &[self.missed.write, self.missed.read])
     }
 
     fn field(&self, entry: &Entry) -> Option<String> {
@@ -123,7 +122,7 @@ impl<'a> Search<'a> {
             let first = *elsewhere.first().filter(|_| self.add.request.dest != node)?;
             let others = names(&elsewhere.iter().map(|entry| entry.dest).collect::<Vec<_>>());
             let sentence = format!("no message to {node} has the number {name}, only messages to {others}");
-            return Some(self.cause(sentence, Some(first)).with_remedy(None));
+            return Some(self.cause(sentence, Some(first)));
         };
         // If the message arrived between the request and the response, it is unclear whether it was too late.
         if has_arrived(last, self.read.responded()) {
@@ -147,7 +146,7 @@ impl<'a> Search<'a> {
             evidence.time(last.sent),
             evidence.describe_delivery(last)
         );
-        Some(self.cause(sentence, Some(last)))
+        Some(self.cause(sentence, Some(last)).with_remedy(evidence.retry(Some(last))))
     }
 
     /// States that faults stopped the segments and datagrams to the node during the add.
@@ -183,7 +182,7 @@ impl<'a> Search<'a> {
             last.map(|last| format!("; the last was {}", evidence.describe_message(last)))
                 .unwrap_or_default()
         );
-        Some(self.cause(sentence, last))
+        Some(self.cause(sentence, last).with_remedy(evidence.retry(last)))
     }
 
     /// States that no message has the number, if the read's other elements from the same node were sent as numbers.

@@ -145,6 +145,14 @@ impl<'a> Evidence<'a> {
         kills.map(|window| window.from).filter(|at| (from..=to).contains(at)).max()
     }
 
+    /// The remedy for a message that a fault has dropped. A sender that was killed afterwards may have lost its retries.
+    pub(super) fn retry(&self, entry: Option<&Entry>) -> Option<&'static str> {
+        entry.filter(|entry| {
+            entry.is_lost() && self.last_kill(entry.src, entry.sent, Instant::END).is_none()
+        })?;
+        Some("send each value again until the receiver acknowledges it")
+    }
+
     /// The type, sender and time of a message, and [its delivery](Self::describe_delivery).
     pub(super) fn describe_message(&self, entry: &Entry) -> String {
         let delivery = self.describe_delivery(entry);

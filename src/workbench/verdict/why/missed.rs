@@ -39,25 +39,20 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
         Some(acknowledgement) => (acknowledgement.src, "acknowledged", acknowledgement.sent),
         None => (write.request.dest, "received", written),
     };
-    let ((observation, messages), remedy) = (not_stored(evidence, write, read)
-        .map(|it| (it, Some(AWAIT_SUCCESS))))
-    .or_else(|| Some((unreachable(evidence, write, response)?, None)))
-    .or_else(|| Some(((restart(evidence, write, read)?, Vec::new()), Some(STORE))))?;
+    let observation = not_stored(evidence, write, read)
+        .or_else(|| unreachable(evidence, write, response))
+        .or_else(|| restart(evidence, write, read))?;
     let [responded, at] = evidence.times([response.sent, at]);
     let sentence = format!(
-        "{} of {} at {responded} misses {}, which {writer} {verb} at {at}: {observation}",
-        read.kind, read.request.dest, missed.name
+        "{} of {} at {responded} misses {}, which {writer} {verb} at {at}: {}",
+        read.kind, read.request.dest, missed.name, observation.sentence
     );
-    Some(Why::new(sentence, &messages, &operations).with_remedy(remedy))
+    Some(Why { sentence, operations: operations.to_vec(), ..observation })
 }
 
 /// Lists the calls of an acknowledged write, if a service refused the last one, or if one had not reached its service when a
 /// read began that asks this service for the same key.
-fn not_stored<'a>(
-    evidence: &'a Evidence<'a>,
-    write: &'a Call<'a>,
-    read: &'a Call<'a>,
-) -> Option<(String, Vec<&'a Entry>)> {
+fn not_stored<'a>(evidence: &'a Evidence<'a>, write: &'a Call<'a>, read: &'a Call<'a>) -> Option<Why> {
     let chain = Chain::of(evidence, write);
     let target = |link: &Link<'_>| (link.call.request.dest, field(link.call.request, "key"));
     let read_targets: Vec<_> = Chain::of(evidence, read).links.iter().map(target).collect();
@@ -70,17 +65,14 @@ fn not_stored<'a>(
     if !is_early && !chain.ignores_refusal() {
         return None;
     }
-    Some((format!("for that {}, {}", write.kind, chain.describe()?), chain.messages()))
+    let text = format!("for that {}, {}", write.kind, chain.describe()?);
+    Some(Why::new(text, &chain.messages(), &[]).with_remedy(AWAIT_SUCCESS))
 }
 
 /// States that no message can have brought a write to the sender of a response.
 ///
 /// The sentence names no dropped message: with quorums that is normal, and the bug is the response.
-fn unreachable<'a>(
-    evidence: &Evidence<'a>,
-    write: &Call<'_>,
-    response: &Entry,
-) -> Option<(String, Vec<&'a Entry>)> {
+fn unreachable(evidence: &Evidence<'_>, write: &Call<'_>, response: &Entry) -> Option<Why> {
     let (writer, reader) = (write.request.dest, response.src);
     let reached = evidence.reached(write.request, response.sent);
     if reached.contains_key(&reader) {
@@ -92,15 +84,19 @@ fn unreachable<'a>(
         sent.find(|entry| (entry.src, entry.dest) == (writer, reader) && !has_arrived(entry, response.sent));
     let text =
         format!("no message from {writer} since then had reached {reader}, directly or through others");
-    Some((text, Vec::from_iter(first)))
+    Some(Why::new(text, first.as_slice(), &[]))
 }
 
 /// States that one node got a write, was killed, and responded to a read from its own state.
-fn restart(evidence: &Evidence<'_>, write: &Call<'_>, read: &Call<'_>) -> Option<String> {
+fn restart(evidence: &Evidence<'_>, write: &Call<'_>, read: &Call<'_>) -> Option<Why> {
     let node = read.request.dest;
     let killed = evidence.last_kill(node, write.responded(), read.request.sent)?;
     (write.request.dest == node && evidence.is_local(write) && evidence.is_local(read)).then(|| {
-        format!("{node} responded to both from its own state, and was killed at {}", evidence.time(killed))
+        let text = format!(
+            "{node} responded to both from its own state, and was killed at {}",
+            evidence.time(killed)
+        );
+        Why::new(text, &[], &[]).with_remedy(STORE)
     })
 }
 

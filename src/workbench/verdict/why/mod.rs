@@ -38,6 +38,9 @@ use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::history::Names;
 use crate::workbench::world::{Failure, World};
 
+/// The start of a cause that is not about the example of its summary.
+pub(super) const ANOTHER_CASE: &str = "in another case: ";
+
 /// Maximum number of unresponsive nodes that are explained.
 const UNRESPONSIVE_MAX: usize = 3;
 
@@ -87,7 +90,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
                     .find_map(|operation| stale::why(evidence, operation))
             })
             .or_else(|| wrong().find_map(|operation| chain::why(evidence, &[operation])));
-        return Vec::from_iter(cause);
+        causes.extend(cause);
     }
 
     // A summary prints the first cause below that example.
@@ -97,13 +100,13 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     let mut seen = BTreeSet::new();
     causes.retain(|why| seen.insert(why.sentence.clone()));
     if let Some(first) = causes.first_mut().filter(|first| !is_about(first, shown)) {
-        first.sentence.insert_str(0, "in another case: ");
+        first.sentence.insert_str(0, ANOTHER_CASE);
         first.remedy = None;
     }
     causes
 }
 
-/// An old value explains such a read only if it lacks the missing amount: see [`sum`].
+/// Whether an operation is the final read of a counter. Only [`sum`] can show that an old value explains it.
 fn is_final_sum(evidence: &Evidence<'_>, operation: usize) -> bool {
     let read = evidence.operation(operation).filter(|read| read.is_final && !read.is_probe);
     read.and_then(|read| read.answer()?.as_int()).is_some()
@@ -119,9 +122,16 @@ fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
-        Question::GivenTwice { first, again, what } => doubled::rounded(evidence, *first, *again, what)
-            .or_else(|| doubled::given_twice(evidence, *first, *again, what))
-            .or_else(|| erased::of_sends(evidence, [*first, *again])),
+        &Question::GivenTwice { first, again, ref what } => {
+            let rounded = doubled::rounded(evidence, first, again, what);
+            let assigned = doubled::given_twice(evidence, first, again, what);
+            match (assigned, rounded) {
+                (Some(assigned), Some(rounded)) => Some(assigned.with_remedy(rounded.remedy)),
+                (assigned, rounded) => {
+                    assigned.or(rounded).or_else(|| erased::of_sends(evidence, [first, again]))
+                }
+            }
+        }
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {

@@ -16,11 +16,9 @@ pub struct Why {
     pub(crate) remedy: Option<&'static str>,
 }
 
-/// The remedy for a message that a fault has dropped.
-pub(super) const RETRY: &str = "send each value again until the receiver acknowledges it";
-
 /// The remedy for a write that a node has lost in a kill.
-pub(super) const STORE: &str = "store each write before the response, and read it again at the start";
+pub(super) const STORE: &str =
+    "store and sync each write before the response, and read it again at the start";
 
 /// The remedy for a lost update.
 pub(super) const COMPARE_AND_SET: &str =

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::calls::{arrival, has_arrived, is_error};
 use super::chain::Chain;
 use super::evidence::Evidence;
-use super::reason::{RETRY, Why};
+use super::reason::Why;
 use super::stale::StaleRead;
 use super::{chain, denied, overwritten};
 use crate::time::Instant;
@@ -126,7 +126,7 @@ fn unreachable_adds(
 
     let mut operations = vec![read];
     operations.extend(missed.iter().take(ADDS_MAX).map(|add| add.index));
-    let remedy = (sum == missing && undelivered.is_some_and(Entry::is_lost)).then_some(RETRY);
+    let remedy = evidence.retry(undelivered).filter(|_| sum == missing);
     Some(Why::new(clauses.join("; "), undelivered.as_slice(), &operations).with_remedy(remedy))
 }
 
