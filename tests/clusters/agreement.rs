@@ -864,6 +864,28 @@ fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
     );
 }
 
+#[test]
+fn a_held_message_is_received_at_the_response_to_init_and_excuses_no_slow_start() {
+    let test = |seconds| {
+        let mut world = World::new(workload::by_name("echo").unwrap(), settings(2, 3, 5.0, 1)).unwrap();
+        simulation::run(&mut world, |place, _| {
+            Box::new(ScriptedNode::new(move |_, line: &str| {
+                let message: Value = serde_json::from_str(line).unwrap();
+                let hello = json!({"src": "n0", "dest": "n1", "body": {"type": "hello"}});
+                match (kind(&message), place) {
+                    ("init", 0) => vec![send(&hello), send(&plain(&message))],
+                    ("init", _) => vec![(Duration::from_secs(seconds), plain(&message).to_string())],
+                    ("hello", _) => Vec::new(),
+                    _ => vec![send(&plain(&message))],
+                }
+            }))
+        });
+        let hello = world.journal().entries().iter().find(|entry| entry.body.contains("hello")).unwrap();
+        (Results::of(&world).verdict, hello.received[0].as_micros() / 1_000_000)
+    };
+    assert_eq!([test(8), test(12)], [(Verdict::Valid, 8), (Verdict::Invalid, 10)]);
+}
+
 /// Nodes in Go do this, because the Go library runs their code first.
 #[test]
 fn node_can_use_a_service_before_its_response_to_init() {

@@ -19,6 +19,9 @@ const INIT_EXTENSION_MAX: Duration = Duration::from_secs(20);
 /// The timeout of a slow node is extended in steps of this length.
 const INIT_EXTENSION: Duration = Duration::from_secs(1);
 
+/// Time for the response to `init` after the release of held messages. It is short, because a slow start also gains it.
+const INIT_GRACE: Duration = Duration::from_millis(1500);
+
 /// Minimum number of unread messages from one sender that count as a flood.
 const FLOOD_MIN: usize = 1_000;
 
@@ -33,7 +36,7 @@ impl<E> Cluster<E> {
         let timeout = self.agenda.insert(self.now + self.init_timeout, Event::InitTimeout(node));
         self.request(client, node, 1, "init", &members);
 
-        self.nodes[node].pending_init = Some(PendingInit { client, timeout });
+        self.nodes[node].pending_init = Some(PendingInit { client, timeout, has_grace: false });
         self.nodes[node].started = self.now;
         self.pending_inits += 1;
     }
@@ -125,37 +128,43 @@ impl<E> Cluster<E> {
         }
     }
 
-    /// Stops holding the messages of nodes if there are any, and restarts each timeout of `init`. Returns whether it does so.
+    /// Stops holding the messages of nodes, if there are any.
     ///
-    /// A node can wait for its peers before it responds, as in Maelstrom. Other nodes cannot handle a message before their
-    /// response. So the messages are held until the test would fail.
-    fn release_messages_of_nodes(&mut self) -> bool {
+    /// A node can wait for its peers before it responds to `init`, as in Maelstrom. But some programs cannot handle a message
+    /// before that response. So the messages are held until the test would fail.
+    fn release_messages_of_nodes(&mut self) {
         let is_of_node = |src: Address| !src.is_client();
-        if !self.nodes.iter().flat_map(|node| &node.held).any(|held| is_of_node(held.src)) {
-            return false;
+        if self.nodes.iter().flat_map(|node| &node.held).any(|held| is_of_node(held.src)) {
+            self.released_at = Some(self.now);
+            (0..self.nodes.len()).for_each(|node| self.release(node, is_of_node));
         }
-
-        self.released_at = Some(self.now);
-        for node in 0..self.nodes.len() {
-            let Some(init) = &mut self.nodes[node].pending_init else { continue };
-            self.agenda.cancel(init.timeout);
-            init.timeout = self.agenda.insert(self.now + self.init_timeout, Event::InitTimeout(node));
-            self.release(node, is_of_node);
-        }
-        true
     }
 
     /// Ends the test if a node has not responded to `init` in time.
     pub(super) fn handle_init_timeout(&mut self, node: usize) {
-        // The event of another node in the same instant can have restarted this timeout.
-        if self.released_at == Some(self.now) {
-            return;
-        }
         let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
+        if init.has_grace {
+            // The released lines that the node has not read are no sign of a busy machine.
+            let reason = format!(
+                "{}, and not after it got the messages of other nodes, which were held until then",
+                no_response("init", self.init_timeout)
+            );
+            return self.fail(node, FailureKind::Timeout("init"), reason, None);
+        }
         let waited = self.now - *started;
         if *is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
-        } else if !self.release_messages_of_nodes() {
+            return;
+        }
+
+        if !*is_slow {
+            self.release_messages_of_nodes();
+        }
+        let grace_ends = self.released_at.map(|at| at + INIT_GRACE).filter(|&end| end > self.now);
+        if let (Some(end), Some(init)) = (grace_ends, &mut self.nodes[node].pending_init) {
+            init.has_grace = true;
+            init.timeout = self.agenda.insert(end, Event::InitTimeout(node));
+        } else {
             let extension = Duration::from_secs((waited - self.init_timeout).as_micros() / 1_000_000);
             self.fail_for_timeout(node, "init", self.init_timeout + extension);
         }
@@ -164,8 +173,7 @@ impl<E> Cluster<E> {
     /// Ends the test because a node did not respond to a request. The verdict is unknown if the node lacks processor
     /// time.
     pub(crate) fn fail_for_timeout(&mut self, node: usize, request: &'static str, waited: Duration) {
-        let seconds = millis(waited) / 1e3;
-        let reason = format!("it did not respond to `{request}` within {seconds} seconds");
+        let reason = no_response(request, waited);
         if self.nodes[node].is_slow {
             let reason =
                 format!("{reason}, but it has not read the request or lacks CPU time: try fewer nodes");
@@ -223,4 +231,8 @@ impl<E> Cluster<E> {
         let sender = self.names.address(str::from_utf8(name).ok()?)?;
         Some((sender.node()?, count))
     }
+}
+
+fn no_response(request: &str, waited: Duration) -> String {
+    format!("it did not respond to `{request}` within {} seconds", millis(waited) / 1e3)
 }

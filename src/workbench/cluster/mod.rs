@@ -132,6 +132,8 @@ struct Held {
 struct PendingInit {
     client: usize,
     timeout: TimerKey,
+    /// Whether the timeout was extended, because held messages were released.
+    has_grace: bool,
 }
 
 impl<E> Cluster<E> {

@@ -247,8 +247,7 @@ impl World {
         sentences.extend(self.agreements.unchecked());
         sentences.extend(self.cluster.released_at.map(|at| {
             format!(
-                "messages between nodes were held until {}, because their receivers had not responded to init; then they \
-                 were delivered, and init had its time again",
+                "messages between nodes were held until {}, because their receivers had not responded to init",
                 Time(at - Instant::START)
             )
         }));
