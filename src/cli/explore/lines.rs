@@ -61,7 +61,7 @@ pub(super) fn sometimes(findings: &Findings) -> impl Iterator<Item = String> {
 pub(super) fn outside_peers(findings: &Findings) -> Option<String> {
     let peers = findings.outside_peers().join(", ");
     (!peers.is_empty())
-        .then(|| format!("  nodes reached programs outside the test: {peers}; --isolate refuses such peers"))
+        .then(|| format!("  nodes reached programs outside the test: {peers}; --hosts refuses such peers"))
 }
 
 /// Returns the note that localhost has led to another node.
@@ -191,7 +191,7 @@ mod tests {
             shard["outside_peers"] = json!([format!("[::1]:{port} (TCP)")]);
             merged.add_shard(serde_json::from_value(shard).unwrap());
         }
-        assert!(outside_peers(&merged).unwrap().contains("[::1]:25 (TCP), …; --isolate"));
+        assert!(outside_peers(&merged).unwrap().contains("[::1]:25 (TCP), …; --hosts"));
     }
 
     #[test]

@@ -40,6 +40,9 @@ impl Brief {
             lines.first(Kind::Finding).filter(|_| verdict == Verdict::Unknown || !graded.seeds.is_empty());
         let remark = finding.unwrap_or(&graded.task.about);
         self.table.table_row("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {remark}"));
+        if let Some(note) = graded.note() {
+            self.table.prose(Rank::Always, "note", note);
+        }
         if graded.is_passed() {
             return Text::default();
         }

@@ -69,6 +69,7 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
     let Task { name, about, .. } = graded.task;
     let (verdict, word) = verdict_word(graded);
     let mut text = Text::from_verdict("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {about}"));
+    text.append(&graded.note().map(|note| format!("{BELOW}note: {note}")).into_iter().collect());
     let Some(reason) = graded.reason() else { return text };
 
     text.push(format_args!("{BELOW}why: {reason}"));

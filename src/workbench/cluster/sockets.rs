@@ -107,16 +107,17 @@ impl<E> Cluster<E> {
         });
     }
 
-    /// Drops the retransmissions of a killed node if it has lost its power. Returns whether it has.
-    pub(crate) fn end_flows_without_power(&mut self, node: usize) -> bool {
-        let is_off =
-            self.last_power_loss(node).is_some_and(|window| window.to.is_none_or(|to| to == self.now));
-        let own: Vec<_> =
-            self.sockets.streams.flows().filter(|flow| is_off && flow.from.node == node).collect();
+    /// Whether the kill of a node in this instant is a power loss.
+    pub(crate) fn loses_power(&self, node: usize) -> bool {
+        self.last_power_loss(node).is_some_and(|window| window.to.is_none_or(|to| to == self.now))
+    }
+
+    /// Drops the segments of a node that wait for a retransmission.
+    pub(crate) fn abandon_flows(&mut self, node: usize) {
+        let own: Vec<_> = self.sockets.streams.flows().filter(|flow| flow.from.node == node).collect();
         for flow in own {
             self.abandon_flow(flow);
         }
-        is_off
     }
 
     /// The last kill of a node, if it was a power loss.

@@ -103,7 +103,7 @@ pub fn run(
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
     if world.settings().search.isolates_nodes {
-        return Err(io::Error::other("a plan with `isolate` needs virtual time"));
+        return Err(io::Error::other("a plan with `hosts` or `isolate` needs virtual time"));
     }
     let nodes = world.settings().node_numbers();
     world.event_log().shows_stderr = program.shows_stderr;

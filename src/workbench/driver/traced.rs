@@ -341,8 +341,11 @@ impl Test<'_> {
     fn kill(&mut self, number: usize, world: &mut World) {
         self.outputs.get_mut(&number).expect("each node has one").stderr.end_line(self.now, world);
         self.injector.kill(self.tracer.nodes[number].take(), number);
-        let is_off = world.network().end_flows_without_power(number);
-        self.tracer.sockets.remove_node(number, !is_off);
+        let loses_power = world.network().loses_power(number);
+        self.tracer.sockets.remove_node(number, !loses_power);
+        if loses_power {
+            world.network().abandon_flows(number);
+        }
     }
 
     fn set_paused(&mut self, number: usize, is_paused: bool) {

@@ -96,6 +96,11 @@ impl Graded<'_> {
             .filter(|hint| matches!(self.outcome, CaseOutcome::Failed(_)) && is_valid && !hint.is_empty())
     }
 
+    /// What qualifies a pass.
+    pub(crate) fn note(&self) -> Option<&str> {
+        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref()
+    }
+
     /// Returns the sentences that belong to the reason of the last test.
     ///
     /// They are the consequence of an error on stderr, the first finding of an incomplete test, and the first cause.

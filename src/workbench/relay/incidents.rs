@@ -62,7 +62,7 @@ impl Incidents {
         } else {
             let max = thousands(ENTRIES_MAX);
             let reason =
-                format!("the nodes have reached {max} outside peers, the maximum; --isolate refuses them");
+                format!("the nodes have reached {max} outside peers, the maximum; --hosts refuses them");
             self.ending.get_or_insert((node, reason));
         }
     }
@@ -98,7 +98,7 @@ impl Incidents {
         if let Some(((_, peer), sender)) = self.peers.iter().find(|(peer, _)| has_port(peer)) {
             let reason = format!(
                 "it bound {address} ({protocol}) after n{sender} had reached a program outside the test at {peer}, \
-                 which may have received data of the test; use --isolate, or another port"
+                 which may have received data of the test; use --hosts, or another port"
             );
             self.ending.get_or_insert((node, reason));
         }
@@ -127,7 +127,7 @@ impl Incidents {
 
     fn peer_notes(&self) -> Vec<String> {
         let notes = self.peers.iter().map(|((protocol, address), node)| {
-            format!("n{node} reached {address} ({protocol}), a program outside the test; --isolate refuses such peers")
+            format!("n{node} reached {address} ({protocol}), a program outside the test; --hosts refuses such peers")
         });
         first_notes(notes, PEER_NOTES_MAX, "outside peer")
     }
@@ -188,7 +188,7 @@ fn describe_miss(addresses: &Addresses, node: usize, protocol: Protocol, to: Soc
 fn describe_failure(failure: BindFailure, node: usize, hosts: &Hosts) -> String {
     match failure {
         BindFailure::OtherNode(holder) => {
-            format!("n{holder} has that port; with --isolate, each node has its own ports")
+            format!("n{holder} has that port; with --hosts, each node has its own ports")
         }
         BindFailure::NotLocal => {
             format!("with {}, its address is {}, as in MESSENGER_ADDRESS", hosts.flag(), address_of(node))

@@ -44,6 +44,9 @@ pub(crate) struct Outcome {
     pub(crate) explanations: Vec<String>,
     pub(crate) stderr_cause: Option<String>,
     pub(crate) causes: Vec<String>,
+    /// The note that localhost has led to another node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) crossing: Option<String>,
     pub(crate) wrong_operations: Vec<usize>,
     pub(crate) moment: Option<Moment>,
     pub(crate) faults: Vec<Fault>,
@@ -175,6 +178,7 @@ impl Outcome {
             explanations: report.explain(),
             stderr_cause: results.logged.cause.as_ref().map(|cause| cause.sentence.clone()),
             causes: results.why.iter().map(|why| why.sentence.clone()).collect(),
+            crossing: world.waits().crossing.clone(),
             wrong_operations: wrong_operations(report),
             moment: Moment::of(world, results).filter(|_| cut_short.is_none()),
             faults: world.faults().iter().map(fault).collect(),

@@ -119,6 +119,20 @@ def crash(number, state=None):
     result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))
 
 
+def full_buffer(number):
+    """n0 writes until it blocks, and is killed with an unread byte. n1 reads only then."""
+    peer = connection(number)
+    if number == 0:
+        return peer.sendall(bytes(10_000_000))
+
+    peer.send(b"x")
+    time.sleep(2)
+    count = 0
+    while isinstance(chunk := outcome(lambda: peer.recv(1 << 20)), bytes) and chunk:
+        count += len(chunk)
+    result(chunk, count < 1_000_000)
+
+
 def blocked_writer(number, reader=None):
     """A reset arrives while n1 waits for room. SIGPIPE would end the node. With `reader`, another thread gets the error."""
     peer = connection(number)

@@ -115,7 +115,7 @@ fn a_socket_that_listens_without_an_address_has_a_port_of_its_node() {
 #[test]
 fn failed_binds_have_few_notes_that_name_the_other_node() {
     let Some(Tested { output, .. }) = run_valid("", "probe") else { return };
-    let note = "n1 could not bind 0.0.0.0:PORT (TCP): n0 has that port; with --isolate";
+    let note = "n1 could not bind 0.0.0.0:PORT (TCP): n0 has that port; with --hosts";
     assert!(output.contains(note) && output.contains("not listed: 17 failed binds"), "{output}");
     assert_eq!(output.matches("could not bind").count(), 3);
 }
@@ -165,7 +165,7 @@ fn a_bind_at_the_address_of_an_outside_peer_is_unknown_and_ends_a_search() {
         let Some(Tested { status, output, .. }) = run(command, server.port, &scenario) else { return };
         let reason = "after n0 had reached a program outside the test at 127.0.0.1:PORT";
         assert!(
-            status == 2 && [reason, "use --isolate", count].iter().all(|text| output.contains(text)),
+            status == 2 && [reason, "use --hosts", count].iter().all(|text| output.contains(text)),
             "{output}"
         );
     }
@@ -221,7 +221,7 @@ fn a_valid_search_names_its_outside_peers_once() {
     else {
         return;
     };
-    let line = "nodes reached programs outside the test: 127.0.0.1:PORT (UDP); --isolate";
+    let line = "nodes reached programs outside the test: 127.0.0.1:PORT (UDP); --hosts";
     assert!(status == 0 && output.matches(line).count() == 1, "{output}");
 }
 

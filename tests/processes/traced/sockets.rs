@@ -112,6 +112,12 @@ fn a_kill_closes_a_connection_and_a_power_loss_resets_it_after_the_next_bytes() 
 }
 
 #[test]
+fn a_kill_with_a_reset_discards_the_bytes_that_the_peer_had_no_room_for() {
+    let Some(tested) = Tested::new("full_buffer", &["kill n0 at 1s for 9s"]) else { return };
+    assert_eq!(tested.results("n1"), ["ECONNRESET True"]);
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_reset_ends_a_blocked_write_without_a_signal() {
     let faults = ["partition n1->n0 at 0.3s for 2s", "kill n0 at 1s for 1s"];

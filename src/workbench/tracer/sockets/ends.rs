@@ -200,26 +200,27 @@ impl Ends {
             return (Vec::new(), Outcome::Drained);
         }
 
-        let mut segments = Vec::new();
-        if let Ok(available @ 1..) = ioctl_fionread(&end.socket) {
-            let bytes = end.read((available as usize).min(room(flow)));
-            let has_more = bytes.len() < available as usize;
-            if !bytes.is_empty() {
-                end.stream.borrow_mut().note_send(self.now);
-                self.next_timer.include(&end.stream.borrow());
-                segments.push(Segment::Data(bytes));
-            }
-            if has_more {
-                return (segments, Outcome::HasMore);
-            }
-        }
-
         let events = end.events();
         let mut connection = end.stream.borrow_mut();
         let is_gone = events.contains(PollFlags::HUP);
         // As in TCP, a socket that is closed with unread bytes causes an error.
         let is_reset = events.contains(PollFlags::ERR) || (is_gone && connection.is_abort());
-        if events.contains(PollFlags::RDHUP) && (!is_reset || connection.has_shut_output()) {
+
+        let available = ioctl_fionread(&end.socket).unwrap_or(0) as usize;
+        let bytes = if available > 0 { end.read(available.min(room(flow))) } else { Vec::new() };
+        let has_more = bytes.len() < available;
+        let mut segments = Vec::new();
+        if !bytes.is_empty() {
+            connection.note_send(self.now);
+            self.next_timer.include(&connection);
+            segments.push(Segment::Data(bytes));
+        }
+        // A reset discards the rest.
+        if has_more && !is_reset {
+            return (segments, Outcome::HasMore);
+        }
+
+        if events.contains(PollFlags::RDHUP) && !has_more && (!is_reset || connection.has_shut_output()) {
             end.has_closed = true;
             connection.note_send(self.now);
             self.next_timer.include(&connection);
