@@ -840,7 +840,7 @@ fn node_gets_no_request_before_its_response_to_init() {
     assert!(!outcome.explanation.contains("protocol error"), "{}", outcome.explanation);
 }
 
-/// Each node passes a token to the next one, and responds to `init` when it has the token.
+/// Each node passes a token to the next one, and responds to `init` 4 s after it has the token, as after an election.
 #[test]
 fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
     let node = |place: usize, nodes: usize| -> Script {
@@ -851,7 +851,10 @@ fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
                 init = message.clone();
                 Vec::from_iter((place == 0).then(|| send(&token)))
             }
-            "token" => [send(&plain(&init))].into_iter().chain((place > 0).then(|| send(&token))).collect(),
+            "token" => [(Duration::from_secs(4), plain(&init).to_string())]
+                .into_iter()
+                .chain((place > 0).then(|| send(&token)))
+                .collect(),
             _ => vec![send(&plain(message))],
         })
     };

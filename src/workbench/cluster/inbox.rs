@@ -19,7 +19,7 @@ const INIT_EXTENSION_MAX: Duration = Duration::from_secs(20);
 /// The timeout of a slow node is extended in steps of this length.
 const INIT_EXTENSION: Duration = Duration::from_secs(1);
 
-/// Time for the response to `init` after the release of held messages. It is short, because a slow start also gains it.
+/// Time in which a node has to react to the release of held messages. It is short, because a slow start also gains it.
 const INIT_GRACE: Duration = Duration::from_millis(1500);
 
 /// Minimum number of unread messages from one sender that count as a flood.
@@ -143,27 +143,27 @@ impl<E> Cluster<E> {
     /// Ends the test if a node has not responded to `init` in time.
     pub(super) fn handle_init_timeout(&mut self, node: usize) {
         let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
-        if init.has_grace {
-            // The released lines that the node has not read are no sign of a busy machine.
-            let reason = format!(
-                "{}, and not after it got the messages of other nodes, which were held until then",
-                no_response("init", self.init_timeout)
-            );
-            return self.fail(node, FailureKind::Timeout("init"), reason, None);
-        }
-        let waited = self.now - *started;
-        if *is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
+        // The released lines that a node has not read are no sign of a busy machine.
+        let (waited, had_grace, is_slow) = (self.now - *started, init.has_grace, *is_slow && !init.has_grace);
+        if is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
             return;
         }
 
-        if !*is_slow {
+        if !is_slow {
             self.release_messages_of_nodes();
         }
-        let grace_ends = self.released_at.map(|at| at + INIT_GRACE).filter(|&end| end > self.now);
+        let grace = if self.has_exchange_in_init { self.init_timeout } else { INIT_GRACE };
+        let grace_ends = self.released_at.map(|at| at + grace).filter(|&end| end > self.now);
         if let (Some(end), Some(init)) = (grace_ends, &mut self.nodes[node].pending_init) {
             init.has_grace = true;
             init.timeout = self.agenda.insert(end, Event::InitTimeout(node));
+        } else if had_grace {
+            let reason = format!(
+                "{}, and not after it got the messages of other nodes, which were held until then",
+                no_response("init", self.init_timeout)
+            );
+            self.fail(node, FailureKind::Timeout("init"), reason, None);
         } else {
             let extension = Duration::from_secs((waited - self.init_timeout).as_micros() / 1_000_000);
             self.fail_for_timeout(node, "init", self.init_timeout + extension);

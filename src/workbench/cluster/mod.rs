@@ -83,6 +83,8 @@ pub(crate) struct Cluster<E> {
     pub(crate) swapped: Option<(usize, Address)>,
     /// When the cluster stopped holding the messages of nodes during `init`.
     pub(crate) released_at: Option<Instant>,
+    /// Whether a node has sent a message to a node since then, before its response to `init`.
+    has_exchange_in_init: bool,
     /// The first protocol error of each kind.
     pub(crate) protocol_errors: Vec<Failure>,
     /// Why the test ended early.
@@ -168,6 +170,7 @@ impl<E> Cluster<E> {
             borrowed_names: UnexpectedReplies::default(),
             swapped: None,
             released_at: None,
+            has_exchange_in_init: false,
             protocol_errors: Vec::new(),
             failure: None,
         }
