@@ -164,6 +164,7 @@ fn task_json(graded: &Graded<'_>) -> Value {
         "points_max": graded.task.points_max().json(),
         "reason": graded.reason(),
         "details": graded.details(),
+        "note": graded.note(),
         "stderr": graded.stderr(),
         "hint": hint,
         "report": graded.report.as_ref().map(|report| report.to_string_lossy()),

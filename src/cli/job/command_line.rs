@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -13,9 +13,9 @@ use super::flags::{Flags, one_line, values_of};
 use super::options::{self, NO_PROJECT};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
+use super::result_files;
 use super::short_help::shorten;
 use crate::args::missing_equals_sign;
-use crate::cli::print::junit::forget_success;
 use crate::cli::print::shell::{program_name, program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error};
 use crate::workbench::workload;
@@ -44,8 +44,9 @@ impl<'a> CommandLine<'a> {
             .iter()
             .take_while(|word| *word != "--")
             .any(|word| matches!(word.as_str(), "-h" | "--help"));
-        if let Some(junit) = values_of("--junit", &typed).last().filter(|_| !is_help) {
-            forget_success(Path::new(junit)).map_err(|error| exit_code(Err(error)))?;
+        if !is_help {
+            let path_of = |flag: &str| values_of(flag, &typed).last().map(PathBuf::from);
+            result_files::prepare(path_of).map_err(|error| exit_code(Err(error)))?;
         }
 
         // Check this before clap parses the arguments: clap reads `-nemesis` as `-n emesis`.

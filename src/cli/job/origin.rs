@@ -1,8 +1,10 @@
 //! The report of a plan. Its nodes are only named: a file never selects the program to start.
 
 use std::ffi::OsStr;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
+
+use serde_json::Value;
 
 use super::command_line::CommandLine;
 use super::flags::Flags;
@@ -65,16 +67,16 @@ pub(super) fn check(
 pub(in crate::cli) struct Origin {
     pub(super) outcome: Outcome,
     pub(super) subject: Subject,
-    /// Whether a client has sent a request, also a probe or a final read.
-    has_requests: bool,
+    /// Whether a reduction has left operations in the plan.
+    is_small_test: bool,
 }
 
 impl Origin {
     /// `outcome` is that of the report in `folder`.
     pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
         let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
-        let has_requests = folder.join("history.jsonl").metadata().is_ok_and(|history| history.len() > 0);
-        Self { outcome, subject, has_requests }
+        let is_small_test = outcome.reduced && has_operations(&plan_file(folder));
+        Self { outcome, subject, is_small_test }
     }
 
     /// Returns `None` if the plan is not part of a complete report.
@@ -91,14 +93,11 @@ impl Origin {
         self.outcome.verdict == Status::Unknown
     }
 
-    /// Whether the plan lacks the rest of its test. A reduced test with requests is whole, although it ends at its crash.
+    /// Whether the plan lacks the rest of its test. A reduced test with operations is whole, although it ends at its crash.
     pub(in crate::cli) fn is_cut(&self) -> bool {
-        let is_small_test = self.outcome.reduced && self.has_requests;
-        (self.has_ended_early() && !is_small_test) || self.outcome.finding.as_deref() == Some(CUT_PLAN)
-    }
-
-    pub(in crate::cli) fn has_ended_early(&self) -> bool {
-        self.outcome.failure.is_some() || self.outcome.verdict == Status::Incomplete
+        let Outcome { failure, finding, verdict, .. } = &self.outcome;
+        let has_ended_early = failure.is_some() || *verdict == Status::Incomplete;
+        (has_ended_early && !self.is_small_test) || finding.as_deref() == Some(CUT_PLAN)
     }
 
     pub(in crate::cli) const fn is_reduced(&self) -> bool {
@@ -128,6 +127,11 @@ impl Origin {
         }
         format!("{} test {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
+}
+
+fn has_operations(plan: &Path) -> bool {
+    let plan = fs::read(plan).ok().and_then(|text| serde_json::from_slice::<Value>(&text).ok());
+    plan.is_some_and(|plan| plan["operations"].get(0).is_some())
 }
 
 /// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.

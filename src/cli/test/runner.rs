@@ -286,14 +286,5 @@ fn judge(job: &Job<'_>, world: &World) -> Results {
 
     // The repetition of an unknown test is no regression test, so it keeps its verdict.
     let is_regression_test = !origin.is_some_and(Origin::is_unknown);
-    let operations = job.plan.operations.as_ref().map(Vec::len);
-    let mut results = Results::of_command(world, operations.filter(|_| is_regression_test));
-    // The reduction of a crash can leave only final reads, in which the checker finds nothing to check.
-    if origin.is_some_and(Origin::has_ended_early)
-        && operations == Some(0)
-        && results.finding.verdict() == Verdict::Unknown
-    {
-        results.add_cut_plan();
-    }
-    results
+    Results::of_command(world, job.plan.operations.as_ref().map(Vec::len).filter(|_| is_regression_test))
 }

@@ -95,6 +95,9 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
     run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
     run_in(&root, LAST, 2);
     run_in(&root, &format!("{EXPLORE} -- crash"), 1);
+    // A probe causes this crash, so the reduced plan has no operation, and would pass a wrong node.
+    run_in(&root, LAST, 2);
+    run_in(&root, &format!("{EXPLORE} -- wrong"), 1);
     assert_has(&run_in(&root, LAST, 0), "only the reduced test has passed");
 }
 
@@ -107,14 +110,36 @@ fn a_crash_in_a_final_read_leaves_no_plan_that_passes_without_operations() {
 }
 
 #[test]
-fn junit_replaces_no_program() {
-    let Some(root) = with_node("junit") else { return };
-    let program = fs::read(root.join("node.py")).unwrap();
-    assert_has(
-        &run_in(&root, "test -w echo --sim --junit ./node.py --bin true -- -h", 254),
-        "has no JUnit results",
-    );
-    assert_eq!(fs::read(root.join("node.py")).unwrap(), program);
+fn a_file_for_results_replaces_no_program_and_no_plan() {
+    let Some(root) = with_node("results") else { return };
+    fs::write(root.join("plan.json"), r#"{"workload": "echo"}"#).unwrap();
+    let files = || ["node.py", "plan.json"].map(|name| fs::read(root.join(name)).unwrap());
+    let before = files();
+    for words in [
+        "test -w echo --sim --junit ./node.py --bin true -- -h",
+        "explore --seeds 1 --summary node.py",
+        "explore --seeds 1 --plan plan.json --summary ./plan.json",
+        "grade gossip-glomers --task 1 --sim --csv node.py",
+    ] {
+        assert_has(&run_in(&root, words, 254), "has other content");
+        assert_eq!(files(), before, "{words}");
+    }
+}
+
+#[test]
+fn a_mistake_in_the_flags_of_a_shard_leaves_no_earlier_success() {
+    let root = folder("shard");
+    run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
+    run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
+    run_in(&root, "explore -w echo --seeds 1 --summary shard --bogus", 254);
+    run_in(&root, "merge shard", 254);
+}
+
+#[test]
+fn a_plan_without_a_request_is_unknown() {
+    let Some(root) = with_node("empty") else { return };
+    fs::write(root.join("plan.json"), r#"{"workload": "echo", "operations": []}"#).unwrap();
+    run_in(&root, "test --sim --plan plan.json --bin ./node.py -- wrong", 2);
 }
 
 #[test]

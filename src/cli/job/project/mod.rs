@@ -19,7 +19,7 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
-use crate::cli::print::junit::forget_success;
+use crate::cli::job::result_files;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::traced;
@@ -69,7 +69,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         let flags = Flags::of(&command, &matches);
         announce(&file, &entries, &flags, given.flag("bin").is_some())?;
         if !flags.has("--list") {
-            flags.value("--junit").map(Path::new).map_or(Ok(()), forget_success)?;
+            result_files::prepare(|flag| flags.value(flag).map(PathBuf::from))?;
             check_virtual_time(&entries)?;
             build.iter().try_for_each(|build| build.run(&flags))?;
         }
