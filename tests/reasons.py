@@ -247,8 +247,6 @@ def chain(run, root, text):
     return all(dispatch([
         ("…", lambda *_: True),
         (r"<text> sent ([\d,]+) other messages? to <text> (?:during the [a-z_]+|after that)", other_messages),
-        ("<node> sent no message to a node or a service (?:during the [a-z_]+|after that)",
-         lambda run, root, node: node == root.request["dest"] and not sent_during(run, root, node)),
         ("<node> sent <name> to <text>(?: <int> times)?(, which arrived twice,)? and got <text>", step),
     ], clause, run, root) for clause in text.split("; "))
 

@@ -1,7 +1,6 @@
 //! The most important finding of a test: its name, its count and its next step.
 
 use super::line::{Kind, Line, Lines};
-use super::why::ANOTHER_CASE;
 use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
@@ -123,8 +122,8 @@ impl Results {
         };
 
         if self.exception_leads() {
-            // The other causes can be consequences of the exception, but not the last input before it.
-            lead.has_cause &= matches!(reason, Reason::Ended(_));
+            // A missing response is a consequence of the exception. The other causes need not be.
+            lead.has_cause &= *reason != Reason::Unresponsive;
             lead.name = EXCEPTION;
         }
         Some(lead)
@@ -134,11 +133,11 @@ impl Results {
         self.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake)
     }
 
-    /// Whether an exception explains the verdict. It can be harmless, so the cause of an anomaly comes first.
+    /// Whether an exception explains the verdict. It can be harmless, so a cause with a remedy comes first.
     pub(super) fn exception_leads(&self) -> bool {
         let has_cause = self.main_reason() == Some(&Reason::Anomaly)
             && !self.is_explained_by_isolation()
-            && self.why.first().is_some_and(|why| !why.sentence.starts_with(ANOTHER_CASE));
+            && self.why.first().is_some_and(|why| why.remedy.is_some());
         self.has_exception() && !has_cause
     }
 
@@ -152,7 +151,7 @@ impl Results {
             Some(remedy) => remedy.to_owned(),
             None if is_own_cause => return catalog::next_step(lead.name, self.workload),
             None if lead.name == "nonlinearizable" && self.servers.sent > 0 => {
-                format!("{EVENTS}; if replicas keep a log, `agree!` finds the entry at which they differ")
+                format!("{EVENTS}; if replicas keep a log, `agree!` shows whether their logs differ")
             }
             None => format!("{EVENTS}; {}", usual_causes(lead.name)),
         };

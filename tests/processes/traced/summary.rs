@@ -391,12 +391,7 @@ fn the_next_step_follows_the_cause() {
             "lost",
             "first check the error on stderr; send each value",
         ),
-        (
-            r#"values.append(body["mesage"])"#,
-            "",
-            "lost-without-fault",
-            "first check the error on stderr; read",
-        ),
+        (r#"values.append(body["mesage"])"#, "", "exception", "fix this error"),
         ("pass", PARTITION, "lost", "read the events with"),
         (r#"values.append(body["message"])"#, PARTITION, "lost", "send each value again"),
     ] {

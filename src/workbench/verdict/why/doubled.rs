@@ -4,6 +4,9 @@ use super::calls::Call;
 use super::evidence::Evidence;
 use super::reason::{STORE, Why};
 
+const STRING_IDS: &str =
+    "return each id as a string with the node's name and a counter, which no float can round";
+
 /// Explains why two operations got the same result, although only one of them may get it.
 pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, what: &str) -> Option<Why> {
     let ((one, _), (two, _)) = (evidence.request(first)?, evidence.request(again)?);
@@ -33,7 +36,9 @@ pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, w
             "{node} assigned {what} at {one_at}, and {other} assigned it at {two_at}, each from its own state: no message \
              from {node} since then had reached {other}"
         );
-        let remedy = if is_id {
+        let remedy = if is_float(what) == Some(true) {
+            STRING_IDS
+        } else if is_id {
             "make the node's name part of each id"
         } else {
             "assign the offsets of a key at one node, or with `cas` on `lin-kv`"
@@ -53,8 +58,7 @@ pub(super) fn rounded(evidence: &Evidence<'_>, first: usize, again: usize, id: &
         "possibly rounded: {id} is above 2^53 and has the digits of a float, as each such id of this test has. Maelstrom's \
          Go library rounds each number of a response"
     );
-    let remedy = "return each id as a string with the node's name and a counter, which no float can round";
-    Some(Why::new(sentence, &[], &[first, again]).with_remedy(remedy))
+    Some(Why::new(sentence, &[], &[first, again]).with_remedy(STRING_IDS))
 }
 
 /// Whether a text is a float, with all its digits or with the fewest. Returns `None` unless it is a number above 2^53.

@@ -38,9 +38,6 @@ use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::history::Names;
 use crate::workbench::world::{Failure, World};
 
-/// The start of a cause that is not about the example of its summary.
-pub(super) const ANOTHER_CASE: &str = "in another case: ";
-
 /// Maximum number of unresponsive nodes that are explained.
 const UNRESPONSIVE_MAX: usize = 3;
 
@@ -100,7 +97,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     let mut seen = BTreeSet::new();
     causes.retain(|why| seen.insert(why.sentence.clone()));
     if let Some(first) = causes.first_mut().filter(|first| !is_about(first, shown)) {
-        first.sentence.insert_str(0, ANOTHER_CASE);
+        first.sentence.insert_str(0, "in another case: ");
         first.remedy = None;
     }
     causes
@@ -122,16 +119,9 @@ fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
-        &Question::GivenTwice { first, again, ref what } => {
-            let rounded = doubled::rounded(evidence, first, again, what);
-            let assigned = doubled::given_twice(evidence, first, again, what);
-            match (assigned, rounded) {
-                (Some(assigned), Some(rounded)) => Some(assigned.with_remedy(rounded.remedy)),
-                (assigned, rounded) => {
-                    assigned.or(rounded).or_else(|| erased::of_sends(evidence, [first, again]))
-                }
-            }
-        }
+        Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
+            .or_else(|| doubled::rounded(evidence, *first, *again, what))
+            .or_else(|| erased::of_sends(evidence, [*first, *again])),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {
