@@ -15,7 +15,7 @@ pub trait Handler: Sized + 'static {
     ///
     /// A flag such as `--dedup=100`, or a `Config` for [`run_with`](crate::run_with) or `TestCluster::start_with`, replaces
     /// only the settings in which it differs from [`Config::default`]. So it cannot turn a stated cache or breaker off, or restore a default.
-    /// But if it has a cache or a breaker, its `entries` or `failures` always apply.
+    /// The `entries` of a given cache and the `failures` of a given breaker always apply.
     /// Leave out the seed: each process and each simulation has its own.
     ///
     /// ```

@@ -124,7 +124,7 @@ impl Signals {
         update(&self.repetition, |state| state.is_responsive = false);
         let result = handler();
         update(&self.repetition, |state| state.is_responsive = self.first.is_some());
-        // A quick repetition has waited for the handler, and would now seem late. A request for a report is no such signal.
+        // Drop the ending signals that have waited for the handler: a quick repetition would now seem late.
         if self.first.is_some() && self.queue.pending().filter(|&signal| signal == SIGUSR1).count() > 0 {
             let _ = low_level::raise(SIGUSR1);
         }
