@@ -868,6 +868,18 @@ fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
 }
 
 #[test]
+fn an_exchange_without_a_response_to_init_ends_after_the_second_timeout() {
+    let node = |place: usize, _: usize| -> Script {
+        let ping =
+            json!({"src": format!("n{place}"), "dest": format!("n{}", 1 - place), "body": {"type": "ping"}});
+        Box::new(move |_, _| vec![(Duration::from_secs(1), ping.to_string())])
+    };
+    let outcome = run("echo", settings(2, 3, 5.0, 1), node);
+    assert_invalid(&outcome, "ended the test after 20.0");
+    assert_invalid(&outcome, "within 10 seconds, and not after it got the messages of other nodes");
+}
+
+#[test]
 fn a_held_message_is_received_at_the_response_to_init_and_excuses_no_slow_start() {
     let test = |seconds| {
         let mut world = World::new(workload::by_name("echo").unwrap(), settings(2, 3, 5.0, 1)).unwrap();

@@ -44,8 +44,12 @@ impl<'a> CommandLine<'a> {
             .iter()
             .take_while(|word| *word != "--")
             .any(|word| matches!(word.as_str(), "-h" | "--help"));
-        if !is_help {
-            let path_of = |flag: &str| values_of(flag, &typed).last().map(PathBuf::from);
+        if let Some(command) =
+            given.first().and_then(|name| program.find_subcommand(name)).filter(|_| !is_help)
+        {
+            let path_of = |flag: &str| {
+                values_of(flag, &typed).last().filter(|_| has_option(command, flag)).map(PathBuf::from)
+            };
             result_files::prepare(path_of).map_err(|error| exit_code(Err(error)))?;
         }
 

@@ -30,7 +30,7 @@ pub(super) fn prepare(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<(
             || (plan.is_some() && path.canonicalize().ok() == plan)
         {
             return Err(invalid(format!(
-                "{flag} {}: the file exists and has other content than such results; expected a new file",
+                "{flag} {}: the file exists, and {flag} has not written it; expected a new file",
                 path.display()
             )));
         }

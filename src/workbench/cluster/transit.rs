@@ -20,7 +20,7 @@ use crate::workbench::environment::services::Service;
 impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
-        if self.released_at.is_some() && dest.node().is_some() {
+        if self.released_at.is_some() && dest.node().is_some() && dest != sender {
             self.has_exchange_in_init |= sender.node().is_some_and(|sender| self.nodes[sender].awaits_init());
         }
         let Delivery { copies, fate: decisions } = self.draw_delivery(id, sender, dest);

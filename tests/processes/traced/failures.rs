@@ -121,7 +121,7 @@ fn a_file_for_results_replaces_no_program_and_no_plan() {
         "explore --seeds 1 --plan plan.json --summary ./plan.json",
         "grade gossip-glomers --task 1 --sim --csv node.py",
     ] {
-        assert_has(&run_in(&root, words, 254), "has other content");
+        assert_has(&run_in(&root, words, 254), "has not written it");
         assert_eq!(files(), before, "{words}");
     }
 }
@@ -131,6 +131,8 @@ fn a_mistake_in_the_flags_of_a_shard_leaves_no_earlier_success() {
     let root = folder("shard");
     run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
     run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
+    run_in(&root, "merge --summary shard", 254);
+    run_in(&root, "merge shard", 0);
     run_in(&root, "explore -w echo --seeds 1 --summary shard --bogus", 254);
     run_in(&root, "merge shard", 254);
 }

@@ -36,7 +36,7 @@ pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, w
             "{node} assigned {what} at {one_at}, and {other} assigned it at {two_at}, each from its own state: no message \
              from {node} since then had reached {other}"
         );
-        let remedy = if is_float(what) == Some(true) {
+        let remedy = if rounded(evidence, first, again, what).is_some() {
             STRING_IDS
         } else if is_id {
             "make the node's name part of each id"
