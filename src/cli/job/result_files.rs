@@ -5,7 +5,6 @@ use std::{fs, io};
 
 use crate::cli::print::junit;
 use crate::cli::print::terminal::invalid;
-use crate::workbench::text::format::with_path;
 
 /// Each flag, the usual extension of its file, and a text near the start of such a file.
 const KINDS: [(&str, &str, &str); 3] = [
@@ -17,8 +16,8 @@ const KINDS: [(&str, &str, &str); 3] = [
 /// Number of bytes in which that text is.
 const START_BYTES: usize = 100;
 
-/// Refuses a file that can be the user's program, plan or suite. Removes the success in earlier results, because this command
-/// can end before it has its own. The grades of a class stay. `path_of` returns the value of a flag.
+/// Refuses a file that can be the user's program, plan or suite. Replaces earlier `JUnit` results with an error, which stays if
+/// this command ends before it has its own. `path_of` returns the value of a flag.
 pub(super) fn prepare(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<()> {
     let plan = path_of("--plan").and_then(|plan| plan.canonicalize().ok());
     for (flag, extension, mark) in KINDS {
@@ -35,14 +34,9 @@ pub(super) fn prepare(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<(
             )));
         }
 
-        match flag {
-            "--junit" if has_results => {
-                let case =
-                    junit::error("messenger", &"the command is still running, or ended without results");
-                junit::write(&path, "messenger", &[case])?;
-            }
-            "--summary" if has_results => fs::write(&path, "").map_err(with_path(&path))?,
-            _ => {}
+        if flag == "--junit" && has_results {
+            let case = junit::error("messenger", &"the command is still running, or ended without results");
+            junit::write(&path, "messenger", &[case])?;
         }
     }
     Ok(())

@@ -24,7 +24,7 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
     // A reduction that reached its time limit leaves a longer plan. It has enough results for its checker.
     let is_partly_reduced = world.settings().search.requires_progress && checked == Verdict::Valid;
     let is_short = operations <= OPERATIONS_MAX || is_partly_reduced;
-    let is_served = world.history().iter().any(has_result);
+    let is_served = operations == 0 || world.history().iter().any(has_result);
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
 

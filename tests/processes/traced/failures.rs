@@ -127,21 +127,12 @@ fn a_file_for_results_replaces_no_program_and_no_plan() {
 }
 
 #[test]
-fn a_mistake_in_the_flags_of_a_shard_leaves_no_earlier_success() {
+fn a_shard_replaces_its_summary_of_any_name() {
     let root = folder("shard");
-    run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
-    run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
-    run_in(&root, "merge --summary shard", 254);
+    for _ in 0..2 {
+        run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
+    }
     run_in(&root, "merge shard", 0);
-    run_in(&root, "explore -w echo --seeds 1 --summary shard --bogus", 254);
-    run_in(&root, "merge shard", 254);
-}
-
-#[test]
-fn a_plan_without_a_request_is_unknown() {
-    let Some(root) = with_node("empty") else { return };
-    fs::write(root.join("plan.json"), r#"{"workload": "echo", "operations": []}"#).unwrap();
-    run_in(&root, "test --sim --plan plan.json --bin ./node.py -- wrong", 2);
 }
 
 #[test]
