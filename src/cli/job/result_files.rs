@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use super::plans::plan_file;
 use crate::cli::print::junit;
 use crate::cli::print::terminal::invalid;
 
@@ -19,7 +20,7 @@ const START_BYTES: usize = 100;
 /// Refuses a file that can be the user's program, plan or suite. Replaces earlier `JUnit` results with an error, which stays if
 /// this command ends before it has its own. `path_of` returns the value of a flag.
 pub(super) fn prepare(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<()> {
-    let plan = path_of("--plan").and_then(|plan| plan.canonicalize().ok());
+    let plan = path_of("--plan").and_then(|plan| plan_file(&plan).canonicalize().ok());
     for (flag, extension, mark) in KINDS {
         let Some(path) = path_of(flag).filter(|path| is_regular(path)) else { continue };
         let text = fs::read(&path).unwrap_or_default();

@@ -119,6 +119,7 @@ fn a_file_for_results_replaces_no_program_and_no_plan() {
         "test -w echo --sim --junit ./node.py --bin true -- -h",
         "explore --seeds 1 --summary node.py",
         "explore --seeds 1 --plan plan.json --summary ./plan.json",
+        "explore --seeds 1 --plan . --summary plan.json",
         "grade gossip-glomers --task 1 --sim --csv node.py",
     ] {
         assert_has(&run_in(&root, words, 254), "has not written it");
