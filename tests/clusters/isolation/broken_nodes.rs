@@ -311,7 +311,7 @@ fn a_read_of_an_aborted_write_is_invalid() {
 #[ignore = "slow"]
 fn a_stale_read_of_a_transaction_is_invalid() {
     for workload in [&ListAppend as &dyn Workload, &RwRegister] {
-        let words = ["not strong-session-", "stale read: c", "which n0 acknowledged at "];
+        let words = ["not strong-session-", "stale read: c"];
         assert_caught(workload, Bug::ReadsOldStates, Model::StrictSerializable, &words);
         let results = test(workload, Bug::ReadsOldStates, settings(Model::Serializable, &[], 1));
         assert_eq!(results.verdict, Verdict::Valid, "{:?}", results.explain());

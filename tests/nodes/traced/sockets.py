@@ -137,6 +137,7 @@ def blocked_writer(number, reader=None):
     """A reset arrives while n1 waits for room. SIGPIPE would end the node. With `reader`, another thread gets the error."""
     peer = connection(number)
     if number == 0:
+        peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         time.sleep(9)
         return
 
