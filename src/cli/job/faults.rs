@@ -71,10 +71,10 @@ pub(in crate::cli) fn kinds(
 /// Refuses the settings that a driver cannot apply: isolation, and some faults.
 pub(in crate::cli) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
     match driver {
-        Driver::RealTime if settings.search.isolates_nodes => Err(invalid(
+        Driver::RealTime if settings.search.separation.has_hosts() => Err(invalid(
             "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time: add --sim",
         )),
-        Driver::Simulated if settings.search.isolates_nodes => Err(invalid(
+        Driver::Simulated if settings.search.separation.has_hosts() => Err(invalid(
             "--hosts or --isolate, also in a plan, changes sockets, and simulated nodes have none: test a program with \
              --bin",
         )),

@@ -23,7 +23,7 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::network::{Distribution, Latency};
-use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
+use crate::workbench::environment::settings::{Separation, Settings, Topology, TxnOptions};
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::plan::Plan;
 
@@ -166,8 +166,8 @@ pub(in crate::cli) struct LoadArgs {
 }
 
 impl LoadArgs {
-    pub(super) const fn isolates_nodes(&self) -> bool {
-        self.hosts || self.isolate
+    pub(super) const fn separation(&self) -> Separation {
+        Separation::of(self.isolate, self.hosts)
     }
 
     /// Whether the clients do not pause between operations.
@@ -198,8 +198,7 @@ impl LoadArgs {
 
     /// Applies the [`PROGRAM_OPTIONS`] that are given.
     fn apply_program_options(&self, settings: &mut Settings) {
-        settings.search.isolates_nodes |= self.isolates_nodes();
-        settings.search.has_own_localhost |= self.hosts;
+        settings.search.separation = self.separation().max(settings.search.separation);
         settings.search.init_timeout = self.init_timeout.max(settings.search.init_timeout);
     }
 

@@ -130,7 +130,7 @@ impl Search {
         let load = &args.job.load;
         let planned = args.job.read_plan(line.own.workloads)?;
         let is_isolated =
-            planned.as_ref().map_or(load.isolates_nodes(), |plan| plan.settings.search.isolates_nodes);
+            planned.as_ref().map_or(load.separation(), |plan| plan.settings.search.separation).has_hosts();
         let is_virtual = args.job.bin.is_none() || is_virtual(args, is_isolated, say)?;
         let driver = Driver::new(is_virtual, args.job.bin.is_some());
 

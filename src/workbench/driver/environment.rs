@@ -35,7 +35,7 @@ impl Environment {
         let data = link.as_ref().unwrap_or(&program.data).clone();
         let entries =
             settings.node_numbers().map(|node| format!("{}={}", settings.node_name(node), address_of(node)));
-        let addresses = settings.search.isolates_nodes.then(|| entries.collect::<Vec<_>>().join(","));
+        let addresses = settings.search.separation.has_hosts().then(|| entries.collect::<Vec<_>>().join(","));
         Self { program: Program { data, ..program.clone() }, link, addresses }
     }
 

@@ -102,7 +102,7 @@ pub fn run(
     program: &Program,
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
-    if world.settings().search.isolates_nodes {
+    if world.settings().search.separation.has_hosts() {
         return Err(io::Error::other("a plan with `hosts` or `isolate` needs virtual time"));
     }
     let nodes = world.settings().node_numbers();

@@ -106,12 +106,7 @@ pub(crate) fn run_with(
     let nodes = world.settings().node_numbers();
     let (seed, start_seed) = (world.settings().seed, world.settings().search.start_seed);
     let link = originals.as_ref().map_or_else(new_link, |originals| originals.link.clone());
-    let search = &world.settings().search;
-    let hosts = Hosts {
-        nodes: nodes.clone(),
-        are_isolated: search.isolates_nodes,
-        has_own_localhost: search.has_own_localhost,
-    };
+    let hosts = Hosts { nodes: nodes.clone(), separation: world.settings().search.separation };
     world.event_log().shows_stderr = program.shows_stderr;
     let mut test = Test {
         program,

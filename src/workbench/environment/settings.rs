@@ -148,15 +148,40 @@ pub struct SearchOptions {
     /// A fault that is planned within the pause begins at its end. It ends at its planned time, or keeps its duration if that
     /// time is in the pause too.
     pub pause_after_init: Duration,
-    /// Each node is a host with its own address, and reaches no other program. This needs a program in virtual time.
-    pub(crate) isolates_nodes: bool,
-    /// The localhost of such a node never leads to another node.
-    pub(crate) has_own_localhost: bool,
+    pub(crate) separation: Separation,
     /// Replaces the default of [`Settings::init_timeout`].
     pub(crate) init_timeout: Option<Duration>,
     pub(crate) scenario: Scenario,
     /// What the history of a valid test has to show.
     pub(crate) requirements: Requirements,
+}
+
+/// How far the addresses of nodes are separate. All but `Shared` need a program in virtual time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Separation {
+    /// The nodes share all loopback addresses, as the processes of one machine do.
+    #[default]
+    Shared,
+    /// `--isolate`: each node is a host with its own address, and reaches no other program.
+    Isolate,
+    /// `--hosts`: as `--isolate`, and the localhost of a node never leads to another node.
+    Hosts,
+}
+
+impl Separation {
+    /// Returns the stricter one of two flags, or of two fields of a plan.
+    pub(crate) const fn of(isolate: bool, hosts: bool) -> Self {
+        match (isolate, hosts) {
+            (_, true) => Self::Hosts,
+            (true, false) => Self::Isolate,
+            (false, false) => Self::Shared,
+        }
+    }
+
+    /// Whether each node is a host with its own address.
+    pub(crate) const fn has_hosts(self) -> bool {
+        !matches!(self, Self::Shared)
+    }
 }
 
 /// What the tested object holds before the first operation. Checks of recorded histories need it.

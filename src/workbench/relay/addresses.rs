@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::hosts::{Hosts, is_in_network};
+use crate::workbench::environment::settings::Separation;
 
 /// The ports that a test chooses. Linux chooses lower ones by default, so these hide no server outside the test.
 pub(crate) const CHOSEN_PORTS: RangeInclusive<u16> = 61_000..=65_535;
@@ -165,9 +166,9 @@ impl Addresses {
     ) -> Route {
         let (ip, hosts) = (to.ip(), &self.hosts);
         if !ip.is_loopback() || ip == BROADCAST {
-            return if hosts.are_isolated { Route::Nowhere } else { Route::Outside };
+            return if hosts.separation.has_hosts() { Route::Nowhere } else { Route::Outside };
         }
-        if hosts.are_isolated {
+        if hosts.separation.has_hosts() {
             let local = || self.neighbour(from, protocol, to).unwrap_or(from);
             let node = if is_in_network(ip) { hosts.node_at(ip) } else { Some(local()) };
             return node.map_or(Route::Nowhere, Route::Node);
@@ -190,7 +191,8 @@ impl Addresses {
     /// The sender must have a port that the other node lacks. With equal ports, it waits for its own server to start.
     fn neighbour(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Option<usize> {
         let has = |node, bindings: &[Binding]| bindings.iter().any(|binding| binding.node == node);
-        if self.hosts.has_own_localhost || has(from, self.by_port.get(&(protocol, to.port()))?) {
+        if self.hosts.separation == Separation::Hosts || has(from, self.by_port.get(&(protocol, to.port()))?)
+        {
             return None;
         }
         let other = self.find(protocol, to).next()?.node;
@@ -284,7 +286,7 @@ mod tests {
     }
 
     fn two_nodes(are_isolated: bool) -> Addresses {
-        Addresses::new(Hosts { nodes: 0..2, are_isolated, has_own_localhost: false })
+        Addresses::new(Hosts { nodes: 0..2, separation: Separation::of(are_isolated, false) })
     }
 
     #[test]
@@ -346,8 +348,7 @@ mod tests {
     #[test]
     fn isolated_nodes_reach_each_other_on_loopback_only_if_each_has_a_port_of_its_own() {
         for (of_n1, node) in [(&[][..], 1), (&[61_000], 1), (&[7], 1), (&[9], 0), (&[8, 9], 1)] {
-            let mut addresses =
-                Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
+            let mut addresses = Addresses::new(Hosts { nodes: 0..2, separation: Separation::Isolate });
             let ports = [7, 8].map(|port| (0, port)).into_iter().chain(of_n1.iter().map(|&port| (1, port)));
             for (socket, (node, port)) in (0..).zip(ports) {
                 addresses

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
 use super::Endpoint;
+use crate::workbench::environment::settings::Separation;
 
 /// The addresses of nodes are in this network, whose prefix has 16 bits. It never leads outside the test.
 const NETWORK: Ipv4Addr = Ipv4Addr::new(127, 77, 0, 0);
@@ -30,15 +31,13 @@ pub(crate) const fn localhost(family: IpAddr) -> IpAddr {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Hosts {
     pub(crate) nodes: Range<usize>,
-    pub(crate) are_isolated: bool,
-    /// With `--hosts`: the localhost of an isolated node never leads to another node.
-    pub(crate) has_own_localhost: bool,
+    pub(crate) separation: Separation,
 }
 
 impl Hosts {
     /// The flag that has isolated the nodes.
     pub(super) const fn flag(&self) -> &'static str {
-        if self.has_own_localhost { "--hosts" } else { "--isolate" }
+        if matches!(self.separation, Separation::Hosts) { "--hosts" } else { "--isolate" }
     }
 
     /// Returns the node of this test that has an address.
@@ -50,12 +49,12 @@ impl Hosts {
 
     /// Whether two nodes compete for their ports.
     pub(crate) const fn share_ports(&self, one: usize, other: usize) -> bool {
-        !self.are_isolated || one == other
+        !self.separation.has_hosts() || one == other
     }
 
     /// Whether a loopback address is one that a node can bind.
     pub(super) fn is_local(&self, node: usize, ip: IpAddr) -> bool {
-        !self.are_isolated || !is_in_network(ip) || ip == address_of(node)
+        !self.separation.has_hosts() || !is_in_network(ip) || ip == address_of(node)
     }
 
     /// Returns the address from which a socket sends to a destination, or `None` if its address cannot leave its host.
@@ -64,7 +63,11 @@ impl Hosts {
         if !address.ip().is_unspecified() {
             return (is_in_network(address.ip()) || self.is_local(node, to)).then_some(address);
         }
-        let ip = if self.are_isolated && is_in_network(to) { address_of(node).into() } else { localhost(to) };
+        let ip = if self.separation.has_hosts() && is_in_network(to) {
+            address_of(node).into()
+        } else {
+            localhost(to)
+        };
         Some(SocketAddr::new(ip, address.port()))
     }
 }
@@ -75,7 +78,7 @@ mod tests {
 
     #[test]
     fn each_node_has_its_address_whatever_the_first_node_is() {
-        let hosts = Hosts { nodes: 1..2000, are_isolated: false, has_own_localhost: false };
+        let hosts = Hosts { nodes: 1..2000, separation: Separation::Shared };
         for (node, ip) in
             [(1, "127.77.0.2"), (254, "127.77.0.255"), (255, "127.77.1.0"), (1999, "127.77.7.208")]
         {
@@ -100,7 +103,7 @@ mod tests {
         ] {
             let socket = Endpoint { node: 1, address: local.parse().unwrap() };
             for (are_isolated, expected) in [(false, Some(shared)), (true, isolated)] {
-                let source = Hosts { nodes: 0..2, are_isolated, has_own_localhost: false }
+                let source = Hosts { nodes: 0..2, separation: Separation::of(are_isolated, false) }
                     .source(socket, to.parse().unwrap());
                 assert_eq!(source, expected.map(|address| address.parse().unwrap()), "{local} {to}");
             }

@@ -173,7 +173,7 @@ fn describe_miss(addresses: &Addresses, node: usize, protocol: Protocol, to: Soc
     let (hosts, flag) = (&addresses.hosts, addresses.hosts.flag());
     let reason = if !to.ip().is_loopback() {
         format!("{flag} refuses peers outside the test")
-    } else if !hosts.are_isolated {
+    } else if !hosts.separation.has_hosts() {
         "no node has bound it, and the addresses and ports of nodes do not lead outside the test".to_owned()
     } else if hosts.is_local(node, to.ip()) {
         format!(
@@ -206,6 +206,7 @@ fn describe_failure(failure: BindFailure, node: usize, hosts: &Hosts) -> String 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::environment::settings::Separation;
     use crate::workbench::relay::addresses::BindOptions;
 
     fn binding(protocol: Protocol, address: &str) -> Binding {
@@ -244,8 +245,7 @@ mod tests {
 
     #[test]
     fn an_address_that_is_bound_later_has_no_note() {
-        let mut addresses =
-            Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
+        let mut addresses = Addresses::new(Hosts { nodes: 0..2, separation: Separation::Isolate });
         let mut incidents = Incidents::default();
         for (node, to) in [(0, "127.77.0.2:80"), (1, "[::1]:80"), (1, "127.0.0.1:80"), (0, "127.0.0.1:80")] {
             incidents.note_miss(node, Protocol::Tcp, to.parse().unwrap());
@@ -257,8 +257,7 @@ mod tests {
 
     #[test]
     fn a_miss_beyond_the_limit_has_a_note_even_if_all_earlier_addresses_are_bound_later() {
-        let mut addresses =
-            Addresses::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
+        let mut addresses = Addresses::new(Hosts { nodes: 0..2, separation: Separation::Isolate });
         let mut incidents = Incidents::default();
         for port in (1..).take(ENTRIES_MAX).chain([1]) {
             let address = format!("127.77.0.2:{port}");

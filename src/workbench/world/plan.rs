@@ -36,7 +36,7 @@ use crate::workbench::checker::requirement::Requirements;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::fault::{PlannedFault, Time, parse_time};
 use crate::workbench::environment::network::Distribution;
-use crate::workbench::environment::settings::{Settings, Topology};
+use crate::workbench::environment::settings::{Separation, Settings, Topology};
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::file_error::{json_error, newer_format};
@@ -164,8 +164,10 @@ impl Plan {
         if let Some(timeout) = settings.search.init_timeout {
             members.push(("init_timeout", json!(text(timeout))));
         }
-        if settings.search.isolates_nodes {
-            members.push((if settings.search.has_own_localhost { "hosts" } else { "isolate" }, json!(true)));
+        match settings.search.separation {
+            Separation::Shared => {}
+            Separation::Isolate => members.push(("isolate", json!(true))),
+            Separation::Hosts => members.push(("hosts", json!(true))),
         }
         if !settings.search.requirements.is_empty() {
             members.push(("require", json!(settings.search.requirements)));
@@ -174,7 +176,7 @@ impl Plan {
         // A plan has the oldest version that can describe it.
         let is_version_1 =
             members.len() == count_in_version_1 && settings.latency.spread != Distribution::Local;
-        let version = if settings.search.has_own_localhost {
+        let version = if settings.search.separation == Separation::Hosts {
             3
         } else if is_version_1 {
             1
@@ -405,8 +407,7 @@ impl File {
         settings.search.requires_progress = self.requires_progress;
         settings.search.orders_links = self.ordered_links;
         settings.search.start_seed = self.start_seed;
-        settings.search.isolates_nodes = self.isolate || self.hosts;
-        settings.search.has_own_localhost = self.hosts;
+        settings.search.separation = Separation::of(self.isolate, self.hosts);
         settings.search.requirements = self.require;
 
         if let Some(json) = &self.rate {

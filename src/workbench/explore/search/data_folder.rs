@@ -34,8 +34,7 @@ impl DataFolder {
 
 pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
     let mut default = Settings::default();
-    default.search.isolates_nodes = fixed.search.isolates_nodes;
-    default.search.has_own_localhost = fixed.search.has_own_localhost;
+    default.search.separation = fixed.search.separation;
     default.search.init_timeout = fixed.search.init_timeout;
 
     let (time_limit, recovery) = match driver {

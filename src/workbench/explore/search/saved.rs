@@ -24,8 +24,8 @@ pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
         && [Availability::None, fixed.availability].contains(&saved.availability)
         && saved.search.requirements.iter().all(is_required)
         && (saved.search.orders_links || !fixed.search.orders_links)
-        && saved.search.isolates_nodes == fixed.search.isolates_nodes
-        && (fixed.search.has_own_localhost || !saved.search.has_own_localhost)
+        && saved.search.separation.has_hosts() == fixed.search.separation.has_hosts()
+        && saved.search.separation <= fixed.search.separation
         && saved.init_timeout() >= fixed.init_timeout()
         && (drawn.nodes || saved.nodes == fixed.nodes)
         && (drawn.latency || saved.latency.mean <= fixed.latency.mean)

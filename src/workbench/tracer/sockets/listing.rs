@@ -1,6 +1,6 @@
 //! The files `tcp`, `tcp6`, `udp` and `udp6` of `/proc/net`, in the format of `proc_net(5)`.
 //!
-//! They list the sockets of the test with the addresses that nodes use. Without `--isolate`, those of the machine follow,
+//! They list the sockets of the test with the addresses that nodes use. Without separate hosts, those of the machine follow,
 //! which differ between runs.
 //!
 //! - A closed socket of the test has no row, so there is no `TIME_WAIT`. Timers and the bytes in queues are 0, and `ss -i`

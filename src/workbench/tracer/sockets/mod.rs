@@ -31,7 +31,7 @@
 //! - Other programs reach a UDP socket at its real port, and for another test it is an outside peer. If an unbound socket
 //!   sends to an outside peer, or to an address that leads nowhere, `getsockname` returns that port, which differs between
 //!   runs. The socket gets a port of the test at its first datagram for a node.
-//! - Without `--isolate`, each datagram to a loopback port that neither a node nor an outside peer has costs a read of
+//! - Without separate hosts, each datagram to a loopback port that neither a node nor an outside peer has costs a read of
 //!   `/proc/net/udp` and `udp6`.
 
 mod ends;

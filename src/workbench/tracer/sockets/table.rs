@@ -118,7 +118,7 @@ impl Table {
 
     /// Returns the open sockets of a node's host by their inodes, and a filter for the inodes of the kernel's list.
     ///
-    /// The filter keeps the sockets that are not mapped: those of the machine, or with `--isolate` those of the node.
+    /// The filter keeps the sockets that are not mapped: those of the machine, or with separate hosts those of the node.
     pub(super) fn seen_by(&self, node: usize) -> (BTreeMap<u64, &Socket>, impl Fn(u64) -> bool) {
         let (mut mapped, mut others) = (BTreeMap::new(), BTreeSet::new());
         let nodes = self.sockets.threads.iter();
@@ -132,7 +132,7 @@ impl Table {
             }
         }
         let is_kept = move |inode| {
-            if self.addresses.hosts.are_isolated {
+            if self.addresses.hosts.separation.has_hosts() {
                 others.contains(&inode)
             } else {
                 !self.sockets.by_inode.contains_key(&inode)
@@ -238,7 +238,7 @@ impl Table {
 
     /// Like [`route`](Self::route), for a call that connects or sends.
     ///
-    /// Fails if `--isolate` refuses another machine or a name server. A resolver needs an error, or it waits.
+    /// Fails if a separate host sends to another machine or a name server. A resolver needs an error, or it waits.
     pub(crate) fn checked_route(
         &self,
         from: usize,
@@ -323,10 +323,11 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::environment::settings::Separation;
 
     #[test]
     fn an_isolated_lookup_fails_unless_it_goes_to_the_address_of_a_node() {
-        let mut table = Table::new(Hosts { nodes: 0..2, are_isolated: true, has_own_localhost: false });
+        let mut table = Table::new(Hosts { nodes: 0..2, separation: Separation::Isolate });
         let mut approach = |to: &str| table.approach(0, Protocol::Udp, to.parse().unwrap());
         assert!(matches!(approach("127.0.0.1:53"), Err(Error::Errno(libc::ENETUNREACH))));
         assert!(matches!(approach("127.77.0.2:53"), Ok(Route::Node(1))));
