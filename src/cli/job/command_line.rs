@@ -40,17 +40,13 @@ impl<'a> CommandLine<'a> {
     ) -> Result<(C, Self), ExitCode> {
         let typed: Vec<_> = env::args_os().skip(1).collect();
         let given: Vec<_> = typed.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-        let is_help = given
-            .iter()
-            .take_while(|word| *word != "--")
-            .any(|word| matches!(word.as_str(), "-h" | "--help"));
-        if let Some(command) =
-            given.first().and_then(|name| program.find_subcommand(name)).filter(|_| !is_help)
-        {
+        let mut own_words = given.iter().take_while(|word| *word != "--");
+        let help = own_words.find(|word| matches!(word.as_str(), "-h" | "--help"));
+        if let (Some(command), None) = (given.first().and_then(|name| program.find_subcommand(name)), help) {
             let path_of = |flag: &str| {
                 values_of(flag, &typed).last().filter(|_| has_option(command, flag)).map(PathBuf::from)
             };
-            result_files::prepare(path_of).map_err(|error| exit_code(Err(error)))?;
+            result_files::revoke_success(path_of).map_err(|error| exit_code(Err(error)))?;
         }
 
         // Check this before clap parses the arguments: clap reads `-nemesis` as `-n emesis`.
@@ -70,7 +66,6 @@ impl<'a> CommandLine<'a> {
                 .and_then(|(name, matches)| Some(Flags::of(program.find_subcommand(name)?, matches)));
             Ok((C::from_arg_matches(&matches)?, flags.unwrap_or_default()))
         };
-        let help = given.iter().find(|word| matches!(word.as_str(), "-h" | "--help"));
         let parsed = parse(program.clone()).or_else(|error: clap::Error| match error.kind() {
             ErrorKind::DisplayHelp if help.is_some_and(|word| word == "-h") => {
                 parse(shorten(program.clone()))
@@ -79,7 +74,20 @@ impl<'a> CommandLine<'a> {
         });
 
         let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
-        Ok((args, Self { own, flags, typed, project }))
+        let line = Self { own, flags, typed, project };
+        line.prepare().map_err(|error| exit_code(Err(error)))?;
+        Ok((args, line))
+    }
+
+    /// Prepares the files for results, which the project file can name too, and builds the program.
+    fn prepare(&self) -> io::Result<()> {
+        let Self { flags, project, .. } = self;
+        if flags.has("--list") {
+            return Ok(());
+        }
+        result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
+        result_files::protect(flags)?;
+        project.prepare(flags)
     }
 
     /// Parses the words of a subcommand that has a workload.

@@ -1,49 +1,104 @@
 //! The files of `--junit`, `--summary` and `--csv`, before a command has results for them.
 
+use std::fs::{self, File};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
+use super::flags::Flags;
 use super::plans::plan_file;
 use crate::cli::print::junit;
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::replace_file;
+use crate::workbench::text::format::with_path;
 
-/// Each flag, the usual extension of its file, and a text near the start of such a file.
-const KINDS: [(&str, &str, &str); 3] = [
-    ("--junit", "xml", "<testsuite"),
-    ("--summary", "json", r#""search":"#),
-    ("--csv", "csv", "submission,points"),
-];
+/// A kind of file for results.
+struct Kind {
+    flag: &'static str,
+    extension: &'static str,
+    /// A text in the first [`START_BYTES`] of a file that this flag has written.
+    mark: &'static str,
+}
 
-/// Number of bytes in which that text is.
-const START_BYTES: usize = 100;
+const JUNIT: Kind = Kind { flag: "--junit", extension: "xml", mark: r#"<testsuites name="messenger""# };
+const SUMMARY: Kind =
+    Kind { flag: "--summary", extension: "json", mark: "\"version\": 1,\n  \"search\": \"" };
+const CSV: Kind = Kind { flag: "--csv", extension: "csv", mark: "submission,points" };
 
-/// Refuses a file that can be the user's program, plan or suite. Replaces earlier `JUnit` results with an error, which stays if
-/// this command ends before it has its own. `path_of` returns the value of a flag.
-pub(super) fn prepare(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<()> {
-    let plan = path_of("--plan").and_then(|plan| plan_file(&plan).canonicalize().ok());
-    for (flag, extension, mark) in KINDS {
-        let Some(path) = path_of(flag).filter(|path| is_regular(path)) else { continue };
-        let text = fs::read(&path).unwrap_or_default();
-        let has_results = String::from_utf8_lossy(&text[..text.len().min(START_BYTES)]).contains(mark);
-        let has_extension = path.extension().is_some_and(|found| found.eq_ignore_ascii_case(extension));
-        if !(text.is_empty() || has_results || has_extension)
-            || (plan.is_some() && path.canonicalize().ok() == plan)
-        {
-            return Err(invalid(format!(
-                "{flag} {}: the file exists, and {flag} has not written it; expected a new file",
-                path.display()
-            )));
-        }
+const START_BYTES: u64 = 100;
 
-        if flag == "--junit" && has_results {
-            let case = junit::error("messenger", &"the command is still running, or ended without results");
-            junit::write(&path, "messenger", &[case])?;
+/// Maximum copies of the files that have had one name.
+const COPIES_MAX: usize = 100;
+
+const NO_RESULTS: &str = "the command is still running, or ended without results";
+
+impl Kind {
+    fn is_in(&self, path: &Path) -> bool {
+        let mut start = Vec::new();
+        let _ = File::open(path).and_then(|file| file.take(START_BYTES).read_to_end(&mut start));
+        String::from_utf8_lossy(&start).contains(self.mark)
+    }
+}
+
+/// Marks the results of an earlier command as an error. That stays if this command ends before it has results.
+///
+/// A summary keeps its failures. The file of `--csv` is not changed. `path_of` returns the value of a flag.
+pub(super) fn revoke_success(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<()> {
+    let earlier = |kind: Kind| path_of(kind.flag).filter(|path| has_content(path) && kind.is_in(path));
+    if let Some(path) = earlier(JUNIT) {
+        junit::write(&path, "messenger", &[junit::error("messenger", &NO_RESULTS)])?;
+    }
+    if let Some(path) = earlier(SUMMARY) {
+        let field = |value: &str| format!("\n  \"error\": {value}");
+        let text = fs::read_to_string(&path).map_err(with_path(&path))?;
+        if let Some((before, after)) = text.split_once(&field("null")) {
+            let revoked = [before, &field(&format!("\"{NO_RESULTS}\"")), after].concat();
+            replace_file(&path, &revoked).map_err(with_path(&path))?;
         }
     }
     Ok(())
 }
 
-/// `/dev/stdout` can lead to a regular file.
-fn is_regular(path: &Path) -> bool {
-    path.is_file() && !path.starts_with("/dev") && !path.starts_with("/proc")
+/// Saves a copy of each file that has other content than results. Refuses the plan, and a file that can be a program.
+pub(super) fn protect(flags: &Flags) -> io::Result<()> {
+    let plan = flags.value("--plan").and_then(|plan| plan_file(Path::new(plan)).canonicalize().ok());
+    for kind @ Kind { flag, extension, .. } in [JUNIT, SUMMARY, CSV] {
+        let Some(path) =
+            flags.value(flag).map(Path::new).filter(|path| has_content(path) && !kind.is_in(path))
+        else {
+            continue;
+        };
+        let problem = format!("{flag} {}: the file exists, and {flag} has not written it", path.display());
+        let has_extension = path.extension().is_some_and(|found| found.eq_ignore_ascii_case(extension));
+        if !has_extension || path.canonicalize().ok() == plan {
+            return Err(invalid(format!("{problem}; expected a new file")));
+        }
+
+        let copy =
+            back_up(path).map_err(|error| invalid(format!("{problem}; cannot save a copy: {error}")))?;
+        print_note(&format_args!("{problem}; its content is saved in {}", copy.display()));
+    }
+    Ok(())
+}
+
+/// Copies a file to the first free name of the form `FILE.~1~`, unless an earlier copy has the same content.
+fn back_up(path: &Path) -> io::Result<PathBuf> {
+    let content = fs::read(path)?;
+    for number in 1..=COPIES_MAX {
+        let mut copy = path.as_os_str().to_owned();
+        copy.push(format!(".~{number}~"));
+        if fs::symlink_metadata(&copy).is_err() {
+            fs::copy(path, &copy)?;
+        }
+        if fs::read(&copy).is_ok_and(|copied| copied == content) {
+            return Ok(copy.into());
+        }
+    }
+    Err(io::Error::other(format!("{COPIES_MAX} other copies exist")))
+}
+
+/// Whether a path is a regular file that is not empty. `/dev/stdout` can lead to one, and does not count.
+fn has_content(path: &Path) -> bool {
+    let is_stream =
+        ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|name| path.starts_with(name));
+    !is_stream && path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0)
 }

@@ -245,7 +245,7 @@ fn a_build_stops_at_its_first_failed_line() {
 
 #[test]
 fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
-    // With a terminal, the signal reaches only the first shell.
+    // With a terminal, the signal reaches only the first shell on some systems.
     let inner = if fs::File::open("/dev/tty").is_ok() { "true" } else { "sleep 600" };
     let folder = project(format!(
         "bin = './node'\nbuild = 'sh -c \"kill -TERM $PPID; sleep 1; {inner}\"; touch late'\n"
@@ -260,12 +260,28 @@ fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_signal_ends_the_commands_of_a_build_that_has_a_terminal() {
+    let Some(python) = crate::support::interpreter() else { return };
+    let build = r#"test -r /dev/tty && sh -c "trap 'touch signalled' TERM; echo \$\$ > inner; kill $PPID; sleep 9 & wait; exec sleep 20"; touch late"#;
+    let folder = project(format!("bin = './node'\nbuild = {0}{build}{0}\n", "'".repeat(3)));
+    // The outer shell keeps the terminal, whose end would send a signal of its own.
+    let script = "./node test; sleep 1; cat /proc/$(cat inner)/cmdline > left";
+    let mut command = std::process::Command::new(python);
+    command.args(["-c", "import pty, sys; pty.spawn(sys.argv[1:])", "sh", "-c", script]).current_dir(&folder);
+    let (_, output, _) = run_text(command, b"");
+    assert!(output.contains("was interrupted") && !folder.join("late").exists(), "{output}");
+    assert!(folder.join("signalled").exists());
+    assert_eq!(fs::read_to_string(folder.join("left")).unwrap(), "");
+}
+
+#[test]
 fn a_mistake_in_the_options_leaves_no_earlier_success() {
     let folder = numbered_folder();
     for command in
         ["test --task 9", "explore --task 9", "grade missing.toml", "test --rate fast", "test -nemesis kill"]
     {
-        fs::write(folder.join("junit.xml"), "<testsuites/>").unwrap();
+        fs::write(folder.join("junit.xml"), r#"<testsuites name="messenger"/>"#).unwrap();
         run_in(&folder, &format!("{command} --junit junit.xml"), 254);
         assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
     }

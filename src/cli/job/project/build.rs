@@ -8,7 +8,10 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, fs, io, thread};
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group, test_kill_process_group};
+use rustix::process::{
+    Pid, Signal, getpgid, getpgrp, kill_process, kill_process_group, test_kill_process,
+    test_kill_process_group,
+};
 
 use crate::cli::interrupt::{catch_signals, check_signal, end_by_signal};
 use crate::cli::job::flags::Flags;
@@ -101,17 +104,42 @@ impl Build {
     }
 }
 
-/// Sends a signal to a shell and to its group, if it has its own. Kills what is left after [`GRACE`].
+/// Sends a signal to a shell and to its commands. Kills what is left after [`GRACE`].
 fn end(shell: &mut Child, signal: Signal) {
     let (id, started) = (Pid::from_child(shell), Instant::now());
-    let _ = kill_process_group(id, signal).or_else(|_| kill_process(id, signal));
+    let mut processes = with_descendants(id);
+    let send = |processes: &[Pid], signal| {
+        let _ = kill_process_group(id, signal);
+        for &process in processes {
+            // Ctrl-C has reached the group of this process. A second signal would stop a command's clean-up.
+            let has_signal =
+                |group| group == id || (signal == Signal::INT && group == getpgrp() && process != id);
+            if !getpgid(Some(process)).is_ok_and(has_signal) {
+                let _ = kill_process(process, signal);
+            }
+        }
+    };
+
+    send(&processes, signal);
     while started.elapsed() < GRACE {
-        if !matches!(shell.try_wait(), Ok(None)) && test_kill_process_group(id).is_err() {
+        let _ = shell.try_wait();
+        processes.retain(|&process| test_kill_process(process).is_ok());
+        if processes.is_empty() && test_kill_process_group(id).is_err() {
             return;
         }
         thread::sleep(INTERVAL);
     }
-    let _ = (kill_process_group(id, Signal::KILL), shell.kill());
+    send(&processes.into_iter().flat_map(with_descendants).collect::<Vec<_>>(), Signal::KILL);
+}
+
+/// Returns a process and, on Linux, its descendants. Each parent is before its children.
+fn with_descendants(process: Pid) -> Vec<Pid> {
+    let threads =
+        fs::read_dir(format!("/proc/{}/task", process.as_raw_pid())).into_iter().flatten().flatten();
+    let lists: String =
+        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok()).collect();
+    let children = lists.split_whitespace().filter_map(|id| Pid::from_raw(id.parse().ok()?));
+    [process].into_iter().chain(children.flat_map(with_descendants)).collect()
 }
 
 /// The build as one command for a shell.

@@ -19,7 +19,6 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
-use crate::cli::job::result_files;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::traced;
@@ -27,15 +26,32 @@ use crate::workbench::traced;
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
 const REGRESSIONS: &str = "regressions";
 
-/// What a printed command needs apart from flags.
+/// What a command needs from the file apart from flags.
 #[derive(Default)]
 pub(super) struct Project {
     /// The folder of the file, if the command was typed in a subfolder. This process has entered it.
     pub(super) folder: Option<PathBuf>,
     pub(super) build: Option<Build>,
+    /// The key `sim = true`, if it applies to the program of the file.
+    sim: Option<Entry>,
 }
 
-/// Returns the typed words with the keys of the project file, and runs its build. Both lists begin with the subcommand.
+impl Project {
+    /// Checks that this system can run the program with the settings of the file, and builds it.
+    pub(super) fn prepare(&self, flags: &Flags) -> io::Result<()> {
+        // A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
+        if let Some(sim) = &self.sim
+            && let Err(reason) = traced::check()
+        {
+            return Err(sim.error(format_args!(
+                "virtual time is not available: {reason}; remove this key, or use --no-sim"
+            )));
+        }
+        self.build.iter().try_for_each(|build| build.run(flags))
+    }
+}
+
+/// Returns the typed words with the keys of the project file. Both lists begin with the subcommand.
 pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<OsString>, Project)> {
     let unchanged = || Ok((typed.to_vec(), Project::default()));
     let command = typed.first().and_then(|name| program.find_subcommand(name));
@@ -66,15 +82,11 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
-        let flags = Flags::of(&command, &matches);
-        announce(&file, &entries, &flags, given.flag("bin").is_some())?;
-        if !flags.has("--list") {
-            result_files::prepare(|flag| flags.value(flag).map(PathBuf::from))?;
-            check_virtual_time(&entries)?;
-            build.iter().try_for_each(|build| build.run(&flags))?;
-        }
+        announce(&file, &entries, &Flags::of(&command, &matches), given.flag("bin").is_some())?;
     }
-    Ok((words, Project { folder, build }))
+    let has_program = find(&entries, "bin").is_some();
+    let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
+    Ok((words, Project { folder, build, sim }))
 }
 
 /// Whether a command with these flags would read a project file in this folder.
@@ -196,13 +208,4 @@ fn announce(file: &Path, entries: &[Entry], flags: &Flags, runs_nodes: bool) -> 
         print_note(&line);
     }
     Ok(())
-}
-
-/// A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
-fn check_virtual_time(entries: &[Entry]) -> io::Result<()> {
-    let sim = entries.iter().find(|entry| is_sim(entry, true));
-    let (Some(sim), Some(_)) = (sim, find(entries, "bin")) else { return Ok(()) };
-    traced::check().map_err(|reason| {
-        sim.error(format_args!("virtual time is not available: {reason}; remove this key, or use --no-sim"))
-    })
 }
