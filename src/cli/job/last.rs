@@ -1,22 +1,25 @@
 //! `--last`: the job of the newest test that did not pass.
 
-use std::io;
 use std::path::Path;
+use std::{env, io};
 
 use super::command_line::CommandLine;
-use super::flags::{Flag, Flags};
+use super::flags::{Flag, Flags, values_of};
 use super::origin::{self, Origin};
 use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::SUBMISSIONS;
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
 use crate::workbench::report::outcome::Outcome;
+use crate::workbench::report::runs::GRADES_PAGE;
 use crate::workbench::text::format::with_path;
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
     let store = &args.output.store.path;
+    check_submission(store, line)?;
     let (report, task) = match Failure::newest(store, |error| Err(invalid(error.to_string())))? {
         None => return Err(invalid(format!("--last: {} has no failed test", store.display()))),
         Some(Failure::Test(report)) => (report, Flags::default()),
@@ -64,6 +67,22 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
+}
+
+/// Refuses the program of a project in place of a submission's, which usually has the same name.
+pub(super) fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
+    let is_of_project = line.flags.has("--bin") && values_of("--bin", &line.typed).is_empty();
+    let store = store.canonicalize().unwrap_or_default();
+    let (Some(name), Some(submissions)) = (store.file_name(), store.parent()) else { return Ok(()) };
+    let is_graded = submissions.ends_with(SUBMISSIONS) && submissions.with_file_name(GRADES_PAGE).exists();
+    if is_of_project && is_graded && !env::current_dir()?.ends_with(name) {
+        return Err(invalid(format!(
+            "--bin is missing: this is the store of the submission {}, but the project has another program; pass \
+             --bin in the folder of the submission",
+            name.display()
+        )));
+    }
+    Ok(())
 }
 
 /// Replaces flags that run a cut plan with those of the whole test, if its report has them.

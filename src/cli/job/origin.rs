@@ -1,15 +1,13 @@
 //! The report of a plan. Its nodes are only named: a file never selects the program to start.
 
 use std::ffi::OsStr;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
-
-use serde_json::Value;
 
 use super::command_line::CommandLine;
 use super::flags::Flags;
 use super::options::{NO_PROJECT, describes_test};
-use super::plans::plan_file;
+use super::plans::{has_operations, plan_file};
 use super::program::Program;
 use super::test_args::TestArgs;
 use crate::cli::print::shell::quoted;
@@ -75,7 +73,7 @@ impl Origin {
     /// `outcome` is that of the report in `folder`.
     pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
         let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
-        let is_small_test = outcome.reduced && has_operations(&plan_file(folder));
+        let is_small_test = outcome.reduced && has_operations(folder);
         Self { outcome, subject, is_small_test }
     }
 
@@ -127,11 +125,6 @@ impl Origin {
         }
         format!("{} test {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
-}
-
-fn has_operations(plan: &Path) -> bool {
-    let plan = fs::read(plan).ok().and_then(|text| serde_json::from_slice::<Value>(&text).ok());
-    plan.is_some_and(|plan| plan["operations"].get(0).is_some())
 }
 
 /// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.

@@ -3,6 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
 use crate::cli::input::read_text;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::report::outcome::RESULTS;
@@ -72,6 +75,17 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     files.sort();
     Ok(files)
+}
+
+/// Whether the plan of a report lists an operation. The workload of the plan need not be known.
+pub(super) fn has_operations(report: &Path) -> bool {
+    #[derive(Deserialize)]
+    struct Operations {
+        operations: Vec<IgnoredAny>,
+    }
+
+    let text = read_text(&plan_file(report), PLAN_MEBIBYTES_MAX).unwrap_or_default();
+    serde_json::from_str::<Operations>(&text).is_ok_and(|plan| !plan.operations.is_empty())
 }
 
 /// Reads the plan of `--plan`.

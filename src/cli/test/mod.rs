@@ -70,9 +70,6 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
 
         let status = runner.run(job)?;
         if status != 0 {
-            if runner.has_missed_limit && !task.hint.is_empty() && check_signal().is_ok() {
-                runner.show(&Text::from_line(format_args!("hint: {}", task.hint)))?;
-            }
             return Ok(status);
         }
         runner.show(&conclusion(job, exercise))?;
@@ -121,7 +118,17 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
         failed.extend((status != 0).then(|| format!("  not valid: {}", file.display())));
     }
 
-    runner.announce(&format!("{} of {} passed", jobs.len() - failed.len(), counted(jobs.len(), "plan")))?;
+    let empty = jobs.iter().filter(|(_, job)| job.has_no_operation()).count();
+    let remark = if empty > 0 && failed.is_empty() {
+        format!("; not verified: {empty} without an operation")
+    } else {
+        String::new()
+    };
+    runner.announce(&format!(
+        "{} of {} passed{remark}",
+        jobs.len() - failed.len(),
+        counted(jobs.len(), "plan")
+    ))?;
     failed.iter().try_for_each(|line| runner.announce(line))?;
     // An unknown test has a higher status than an invalid one, but is not worse.
     let unknown = verdict_status(Verdict::Unknown);

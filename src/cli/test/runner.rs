@@ -33,6 +33,9 @@ use crate::workbench::world::plan::Plan;
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// The last line for a valid plan without operations. A crash at the start is reduced to such a plan.
+const WITHOUT_OPERATIONS: &str = "not verified: the nodes run, but the plan has no operation";
+
 /// The tests of one command.
 pub(super) struct Runner<'a> {
     pub(super) args: &'a TestArgs,
@@ -40,8 +43,6 @@ pub(super) struct Runner<'a> {
     pub(super) store: Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
-    /// Whether the last test was valid, but has failed its task.
-    pub(super) has_missed_limit: bool,
 }
 
 /// A test that has ended.
@@ -56,13 +57,7 @@ struct Ended {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self {
-            args,
-            line,
-            store: Store::new(&args.output.store.path),
-            cases: Vec::new(),
-            has_missed_limit: false,
-        }
+        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new() }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -82,7 +77,6 @@ impl<'a> Runner<'a> {
 
             let ended = self.run_test(job, &subject, plan)?;
             self.cases.push(self.case(job, &ended.outcome, started.elapsed()));
-            self.has_missed_limit = ended.outcome.task_failure.is_some();
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 check_signal()?;
@@ -177,7 +171,10 @@ impl<'a> Runner<'a> {
         let program = job.program.own.command();
         let summary = Summary { outcome, folder, program: &program, is_repeatable: job.program.is_virtual };
         // A task can require more than a valid test, and has its own last line.
-        let last_line = (has_last_line && job.task.is_none()).then(|| last_line(outcome.verdict.verdict()));
+        let last_line = (has_last_line && job.task.is_none()).then(|| match outcome.verdict.verdict() {
+            Verdict::Valid if job.has_no_operation() => WITHOUT_OPERATIONS,
+            verdict => last_line(verdict),
+        });
 
         let mut text = if let Some(mut screen) = self.screen() {
             summary.add_to(&mut screen);
@@ -194,6 +191,8 @@ impl<'a> Runner<'a> {
         if let Some((exercise, reason)) = job.task.as_ref().zip(outcome.task_failure.as_ref()) {
             let [before, after] = [format!("task {}: ", exercise.task.name), format!(": {reason}")];
             text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
+            let hint = exercise.task.hint_for(outcome).filter(|_| !self.args.task.is_empty());
+            text.append(&hint.iter().map(|hint| format!("hint: {hint}")).collect());
         }
         text
     }

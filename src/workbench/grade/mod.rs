@@ -33,6 +33,9 @@ use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::file_error::toml_error;
 use crate::workbench::verdict::requirement::unmet_in_task;
 
+/// The end of the reason why a valid test fails a requirement of its task.
+const REQUIRES_MORE: &str = "The test is valid, but the task requires more";
+
 /// The built-in suites by name.
 #[doc(hidden)]
 pub const BUILT_IN: [(&str, &str); 2] = [
@@ -67,7 +70,7 @@ pub struct Task {
     pub name: String,
     /// What the program has to do.
     pub about: String,
-    /// Advice for a program that fails.
+    /// Advice for a program that misses a limit, or fails the conversation.
     #[serde(default)]
     pub hint: String,
     /// Options of `messenger test`, quoted as for a shell, without `--bin`, `--store`, `--json` and `--test-count`.
@@ -269,9 +272,15 @@ impl Task {
     /// Returns why a valid test fails a limit or a requirement.
     pub(crate) fn check_rules(&self, report: &Report<'_>, outcome: &Outcome) -> Option<String> {
         let unmet = || unmet_in_task(report.world, &report.results.names, self.requirements);
-        let unmet =
-            || unmet().map(|reason| format!("{reason}. The test is valid, but the task requires more"));
+        let unmet = || unmet().map(|reason| format!("{reason}. {REQUIRES_MORE}"));
         self.judge(&outcome.json()).or_else(unmet)
+    }
+
+    /// Returns the hint if a test has missed a limit. It is no advice for other failures, which have several causes.
+    pub(crate) fn hint_for(&self, test: &Outcome) -> Option<&str> {
+        let has_missed_limit =
+            test.task_failure.as_ref().is_some_and(|reason| !reason.ends_with(REQUIRES_MORE));
+        Some(&*self.hint).filter(|hint| has_missed_limit && !hint.is_empty())
     }
 
     /// The points for a program that passes.

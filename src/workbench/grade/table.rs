@@ -91,9 +91,11 @@ impl Graded<'_> {
 
     /// The task's advice, after a missed limit or a failed conversation. A test that is not valid has its own next step.
     pub(crate) fn hint(&self) -> Option<&str> {
-        let is_valid = self.test.as_ref().is_none_or(|test| test.verdict == Status::Valid);
-        Some(&*self.task.hint)
-            .filter(|hint| matches!(self.outcome, CaseOutcome::Failed(_)) && is_valid && !hint.is_empty())
+        let hint = match &self.test {
+            Some(test) => self.task.hint_for(test),
+            None => Some(&*self.task.hint).filter(|hint| !hint.is_empty()),
+        };
+        hint.filter(|_| matches!(self.outcome, CaseOutcome::Failed(_)))
     }
 
     /// What qualifies a pass.

@@ -278,17 +278,27 @@ fn reasons_of_stale_reads_of_a_service_are_true() {
 
 #[test]
 fn a_changed_reason_is_false() {
-    let reports = Reports::named("changed", &Kafka).add(&[CUT], Copies::<Logs>::new);
-    let file = reports.written[0].join("results.json");
-    let results = fs::read_to_string(&file).unwrap();
-    for (right, wrong) in [
-        ("assigned offset 5", "assigned offset 7"),
-        ("assigned it at 1.", "assigned it at 0."),
-        ("of c", "of c9"),
+    let offsets = Reports::named("changed-offsets", &Kafka).add(&[CUT], Copies::<Logs>::new);
+    let missed =
+        Reports::named("changed-missed", &ListAppend).add(&["partition n0,n1|n2 at 1s"], |place| Copies::<
+            Lists,
+        > {
+            is_read_only: place > 0,
+            ..Copies::new(place)
+        });
+    for (reports, right, wrong) in [
+        (&offsets, "assigned offset 5", "assigned offset 7"),
+        (&offsets, "assigned it at 1.", "assigned it at 0."),
+        (&offsets, "of c", "of c9"),
+        (&missed, "why: txn of n", "why: txn of n1"),
+        (&missed, "acknowledged at 1.", "acknowledged at 0."),
     ] {
+        let file = reports.written[0].join("results.json");
+        let results = fs::read_to_string(&file).unwrap();
         assert!(results.contains(right), "{results}");
         fs::write(&file, results.replace(right, wrong)).unwrap();
         let Some((is_true, output)) = reports.check() else { return };
         assert!(!is_true && output.starts_with("false: "), "{wrong}: {output}");
+        fs::write(&file, results).unwrap();
     }
 }

@@ -181,11 +181,12 @@ fn a_task_with_few_keys_requires_stored_writes() {
     let test = "-w txn-rw-register --node-count 1 --time-limit 1 --rate 20 --key-count 1 --max-writes-per-key 1000 \
                 --consistency-models read-uncommitted";
     let suite = format!(
-        "about = ''\n[[task]]\nname = 'few'\nabout = ''\ntest = '{test}'\nrequire = ['stores-writes']"
+        "about = ''\n[[task]]\nname = 'few'\nabout = ''\nhint = 'Be quick'\ntest = '{test}'\nrequire = ['stores-writes']"
     );
     fs::write(folder.join("few.toml"), suite).unwrap();
     let (status, stdout) = run(&folder, "grade few.toml", "transactions.py stores-nothing");
     assert!(status == Some(1) && stdout.contains("writes are not stored"), "{stdout}");
+    assert!(stdout.contains("the task requires more") && !stdout.contains("Be quick"), "{stdout}");
 }
 
 #[test]
@@ -228,6 +229,20 @@ fn a_search_has_the_latency_of_its_task() {
         let (_, stdout, stderr) = run_text(command, b"");
         let latency = |line| serde_json::from_str::<Value>(line).unwrap()["settings"]["latency_us"].as_u64();
         assert_eq!(stdout.lines().map(latency).collect::<Vec<_>>(), [Some(micros); 8], "{stdout}{stderr}");
+    }
+}
+
+#[test]
+fn each_task_has_its_hint_in_json_but_an_invalid_test_prints_none() {
+    let Some(folder) = prepare() else { return };
+    let solution = "broadcast.py keeps-the-last-value 0.2";
+    let (_, json) = run(&folder, "grade gossip-glomers --json --task 3a", solution);
+    let task = &serde_json::from_str::<Value>(&json).unwrap()["tasks"][0];
+    let hint = task["hint"].as_str().unwrap();
+    assert!(task["outcome"] == "fail" && hint.starts_with("Store each"), "{task}");
+    for words in ["grade gossip-glomers --task 3a", "test --task 3a"] {
+        let (status, stdout) = run(&folder, words, solution);
+        assert!(status == Some(1) && !stdout.contains(hint), "{stdout}");
     }
 }
 

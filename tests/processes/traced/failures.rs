@@ -128,12 +128,76 @@ fn a_file_for_results_replaces_no_program_and_no_plan() {
 }
 
 #[test]
-fn a_shard_replaces_its_summary_of_any_name() {
+fn a_file_of_another_program_is_saved_before_results_replace_it() {
+    let root = folder("copies");
+    for (words, name, texts) in [
+        ("explore -w echo --seeds 1 --summary", "keep.json", ["{\n  \"search\": \"x\"}", "[]"]),
+        (
+            "test -w echo --sim --time-limit 1 --junit",
+            "pom.xml",
+            ["<project/>", "<testsuites name=\"pytest\"/>"],
+        ),
+        ("grade gossip-glomers --task 1 --sim --csv", "roster.csv", ["name,id", "name"]),
+    ] {
+        let copy = |number: usize| fs::read_to_string(root.join(format!("{name}.~{number}~"))).ok();
+        for text in texts {
+            fs::write(root.join(name), text).unwrap();
+            run_in(&root, &format!("{words} {name} --bogus"), 254);
+            assert_has(&run_in(&root, &format!("{words} {name}"), 0), &format!("is saved in {name}.~"));
+        }
+        run_in(&root, &format!("{words} {name}"), 0);
+        assert_eq!([1, 2, 3].map(copy), [Some(texts[0].to_owned()), Some(texts[1].to_owned()), None]);
+    }
+}
+
+#[test]
+fn a_file_has_at_most_a_hundred_copies() {
+    let root = folder("many-copies");
+    for name in (1..=100).map(|number| format!("a.json.~{number}~")).chain(["a.json".to_owned()]) {
+        fs::write(root.join(&name), &name).unwrap();
+    }
+    assert_has(&run_in(&root, "explore -w echo --seeds 1 --summary a.json", 254), "100 other copies exist");
+    fs::remove_file(root.join("a.json.~100~")).unwrap();
+    run_in(&root, "explore -w echo --seeds 1 --summary a.json", 0);
+}
+
+#[test]
+fn a_plan_without_operations_verifies_no_node() {
+    let Some(root) = with_node("empty") else { return };
+    fs::write(root.join("plan.json"), r#"{"workload": "echo", "operations": []}"#).unwrap();
+    let output = run_in(&root, "test --sim --plan plan.json --bin ./node.py -- wrong", 0);
+    assert_has(&output, "\nnot verified: ");
+    assert!(!output.contains("Everything looks good"), "{output}");
+
+    fs::create_dir(root.join("saved")).unwrap();
+    fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
+    assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "not verified: 1 without");
+}
+
+#[test]
+fn last_of_a_submission_does_not_test_the_project_above() {
+    let Some(root) = with_node("submission") else { return };
+    let student = root.join("class/ada");
+    fs::create_dir_all(&student).unwrap();
+    python(&student.join("node.py"), &NODE.replace("'wrong' in sys.argv", "True")).unwrap();
+    fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
+    run_in(&root, "grade gossip-glomers --task 1 --sim --submissions class --bin ./node.py", 1);
+
+    let last = "test --last --store ../../store/submissions/ada";
+    assert_has(&run_in(&student, last, 254), "--bin is missing");
+    assert_has(&run_in(&root, "test --last --store store/submissions/ada", 254), "--bin is missing");
+    run_in(&student, &format!("{last} --bin ./node.py"), 1);
+}
+
+#[test]
+fn a_mistake_in_the_flags_of_a_shard_leaves_no_earlier_success() {
     let root = folder("shard");
     for _ in 0..2 {
         run_in(&root, "explore -w echo --seeds 1 --summary shard", 0);
     }
     run_in(&root, "merge shard", 0);
+    run_in(&root, "explore -w echo --seeds 1 --summary shard --bogus", 254);
+    assert_has(&run_in(&root, "merge shard", 2), "ended without results");
 }
 
 #[test]
