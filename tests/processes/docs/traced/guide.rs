@@ -159,7 +159,7 @@ fn the_readme_shows_a_failure() {
 }
 
 #[test]
-fn the_readme_shows_the_output_of_bench() {
+fn the_manual_shows_the_output_of_bench() {
     // A debug build adds a note, and a busy machine adds a remark after `;`.
     let without_figures = |text: &str| {
         let lines = text.lines().filter(|line| !line.starts_with("note:"));
@@ -168,13 +168,13 @@ fn the_readme_shows_the_output_of_bench() {
         let words = words.map(|word| if word.starts_with(|c: char| c.is_ascii_digit()) { "*" } else { word });
         words.collect::<Vec<_>>().join(" ")
     };
-    let readme = page("README.md");
-    let (_, shown) = blocks(&readme).find(|(language, _)| *language == "text").unwrap();
+    let manual = page("docs/bench.md");
+    let (_, shown) = blocks(&manual).find(|(language, _)| *language == "text").unwrap();
     let (status, output) = run_on_terminal("bench --time-limit 1", &folder("bench"));
     assert_eq!(status, Some(0), "{output}");
     assert!(
         is_shown(&without_figures(&output), &without_figures(shown)),
-        "{output}\n\nThe README shows:\n{shown}"
+        "{output}\n\nThe manual shows:\n{shown}"
     );
 }
 
