@@ -42,7 +42,9 @@ impl<'a> CommandLine<'a> {
         let given: Vec<_> = typed.iter().map(|word| word.to_string_lossy().into_owned()).collect();
         let mut own_words = given.iter().take_while(|word| *word != "--");
         let help = own_words.find(|word| matches!(word.as_str(), "-h" | "--help"));
-        if let (Some(command), None) = (given.first().and_then(|name| program.find_subcommand(name)), help) {
+        if let (Some(command), None) = (given.first().and_then(|name| program.find_subcommand(name)), help)
+            && values_of("--list", &typed).is_empty()
+        {
             let path_of = |flag: &str| {
                 values_of(flag, &typed).last().filter(|_| has_option(command, flag)).map(PathBuf::from)
             };
