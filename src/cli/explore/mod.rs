@@ -5,6 +5,7 @@ mod interrupted;
 mod lines;
 pub(super) mod merge;
 mod output;
+mod preparation;
 mod print;
 mod reduction;
 mod regressions;
@@ -42,6 +43,11 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 const CUT_PLAN: &str =
     "no seed failed, but that shows nothing: --plan has only the first part of a test that ended early";
 
+const ONLY_IN_REAL_TIME: &str = "the last failure was in real time, and did not occur in virtual time: pass --real-time, \
+     or run `test --last`";
+
+const SHORT_TEST_PASSED: &str = "the short test did not fail again: run `test --last` for the long one";
+
 /// The sources of differences between two runs of a program.
 const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED), the \
      path of the data folder, files outside that folder, threads that compute for long without a system call, and \
@@ -51,6 +57,9 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     reactor::log_to_stderr(log::LevelFilter::Info);
     let search = Search::resolve(args, line)?;
     let args = &search.args;
+    if let Some(report) = args.job.plan.as_deref().filter(|_| search.last.is_some()) {
+        print_line(args, &format!("reducing {}", report.display()))?;
+    }
     if let Some(task) = &search.task {
         print_line(args, &format!("task {}: {}", task.name, task.about))?;
     }
@@ -70,10 +79,14 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let (mut workload, mut is_virtual) = (args.job.load.workload.0, false);
     let conclusion = search.seeds(line, |note| print_line(args, note)).and_then(|(program, seeds)| {
         (workload, is_virtual) = (seeds.swarm.workload, program.is_virtual);
-        let output = Output::new(args, line, &program, &store, &summary, &seeds)?;
+        let output = Output::new(&search, line, &program, &store, &summary, &seeds)?;
         let mut conclusion = explore(&output, seeds, &mut findings)?;
         if has_cut_plan && conclusion.verdict == Verdict::Valid {
             return Err(io::Error::other(CUT_PLAN));
+        }
+        let has_other_time = search.last.as_ref().is_some_and(|last| !last.was_virtual() && is_virtual);
+        if has_other_time && conclusion.verdict == Verdict::Valid {
+            return Err(io::Error::other(ONLY_IN_REAL_TIME));
         }
         if let Some(help) = output.help().filter(|_| conclusion.verdict == Verdict::Invalid) {
             conclusion.reason = format!("{}\n{help}", conclusion.reason);
@@ -139,7 +152,16 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
         let progress = output.progress.message();
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };
-    let search = || search_and_print(&runner, output, saved, &seeds, data_folder, findings);
+    let search = || {
+        let is_shortened =
+            with_progress_lines(&output.progress, || preparation::prepare(&runner, output, &mut seeds))?;
+        match search_and_print(&runner, output, saved, &seeds, data_folder, findings)? {
+            Conclusion { verdict: Verdict::Valid, .. } if is_shortened => {
+                Err(io::Error::other(SHORT_TEST_PASSED))
+            }
+            conclusion => Ok(conclusion),
+        }
+    };
     with_deadline(program.is_virtual, HANDLER_TIME_MAX, give_up, search)
 }
 

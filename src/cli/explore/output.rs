@@ -12,8 +12,9 @@ use super::lines;
 use super::print::screen;
 use super::summary::{Stage, SummaryFile};
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::origin::Origin;
 use crate::cli::job::program::Program;
-use crate::cli::job::search::command_for;
+use crate::cli::job::search::{Search, command_for};
 use crate::cli::job::search_args::ExploreArgs;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::summary::Summary;
@@ -52,6 +53,8 @@ pub(super) struct Output<'a> {
     pub(super) subject: Subject<'a>,
     pub(super) store: &'a Store,
     summary: &'a SummaryFile<'a>,
+    /// The failure of `--last`.
+    pub(super) last: Option<&'a Origin>,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,
     /// When the file of `--summary` was last written.
@@ -62,7 +65,7 @@ pub(super) struct Output<'a> {
 
 impl<'a> Output<'a> {
     pub(super) fn new(
-        args: &'a ExploreArgs,
+        search: &'a Search,
         line: &'a CommandLine<'a>,
         program: &'a Program<'a>,
         store: &'a Store,
@@ -74,7 +77,8 @@ impl<'a> Output<'a> {
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
         let started = Instant::now();
         Ok(Self {
-            args,
+            args: &search.args,
+            last: search.last.as_ref(),
             line,
             program,
             subject,
@@ -117,6 +121,11 @@ impl<'a> Output<'a> {
         run.copy_logs(&folder.join("node-logs"))?;
         let mut outcome = Outcome::of(&report);
         outcome.subject = Some(self.program.record());
+        // A typo in the node must not replace the failure that the user works on.
+        outcome.is_repetition = self.last.is_some_and(|last| {
+            outcome.verdict != Status::Invalid
+                || last.finding().is_some_and(|name| outcome.finding.as_deref() != Some(name))
+        });
         outcome.reduced = matches!(size, Size::Reduced(_));
         if let Size::Reduced(Some(page)) | Size::Unreduced(Some(page)) = size {
             // The name of the folder stands before that of the page.
@@ -180,7 +189,7 @@ impl Observer for Output<'_> {
 /// Returns the object that `--json` prints for a seed.
 fn json(seed: &EndedSeed<'_>) -> serde_json::Value {
     let EndedSeed { tried, difference, references, .. } = seed;
-    let Settings { nodes, workers, rate, latency, faults, fault_interval, .. } = &tried.settings;
+    let Settings { nodes, workers, rate, latency, faults, fault_interval, search, .. } = &tried.settings;
     json!({
         "seed": tried.seed,
         "verdict": tried.verdict.name(),
@@ -195,6 +204,7 @@ fn json(seed: &EndedSeed<'_>) -> serde_json::Value {
             "latency_dist": latency.spread.name(),
             "nemesis": faults.iter().map(|fault| fault.name()).collect::<Vec<_>>(),
             "nemesis_interval_us": fault_interval.as_micros(),
+            "time_scale": search.time_scale.0,
         },
         "simulated_us": tried.simulated.as_micros(),
         "operations": tried.operations,

@@ -11,7 +11,7 @@ use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;
-use crate::workbench::explore::search::{Failures, Reduction, ReductionLimits, Run, Runner, reduce};
+use crate::workbench::explore::search::{Doubt, Failures, Reduction, ReductionLimits, Run, Runner, reduce};
 use crate::workbench::explore::shrink::Shrunk;
 use crate::workbench::text::format::counted;
 use crate::workbench::world::plan::Plan;
@@ -24,6 +24,9 @@ const BRIEF_LISTED_MAX: usize = 3;
 
 const NOT_REPEATABLE: &str =
     "two runs of this test differ, so it can pass when it is repeated: see --check-determinism";
+
+const NOT_EXAMINED: &str =
+    "--shrink left no time to check that this test repeats, and that its nodes are not only slow";
 
 /// Reduces a failed test, writes its report and prints its summary. Updates its kind in `failures`.
 ///
@@ -47,7 +50,11 @@ pub(super) fn reduce_and_print(
     let kind = failures.by_frequency().into_iter().find(|kind| kind.failure == failure.signature);
     let original = kind.and_then(|kind| kind.references.report.as_deref());
     let (references, summary) = match reduction {
-        Reduction::Reduced { run, shrunk, took, is_repeatable } => {
+        Reduction::Reduced { run, shrunk, took, doubt } => {
+            let note = doubt.map(|doubt| match doubt {
+                Doubt::NotRepeatable => NOT_REPEATABLE,
+                Doubt::NotExamined => NOT_EXAMINED,
+            });
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();
             let saved = has_begun.then(|| regressions::save(output, &shrunk.plan, &failure.signature));
@@ -55,16 +62,16 @@ pub(super) fn reduce_and_print(
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
-                if !is_repeatable {
-                    screen.paragraph("note", NOT_REPEATABLE);
+                if let Some(note) = note {
+                    screen.paragraph("note", note);
                 }
                 if let Some(file) = saved {
                     screen.verbatim(Rank::Always, "saved", &file);
                 }
             } else {
                 print_text(args, &describe(&failure.plan, &shrunk, took))?;
-                if !is_repeatable {
-                    print_line(args, &format!("  {NOT_REPEATABLE}"))?;
+                if let Some(note) = note {
+                    print_line(args, &format!("  {note}"))?;
                 }
                 if let Some(file) = saved {
                     print_line(args, &format!("  saved: {file}"))?;
@@ -101,13 +108,16 @@ pub(super) fn reduce_and_print(
 fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
     let [(operations, faults), (operations_left, faults_left)] = [plan, &shrunk.plan]
         .map(|plan| (plan.operations.as_ref().map_or(0, Vec::len), plan.settings.planned_faults.len()));
-    let remark = if shrunk.is_minimal { "" } else { "; stopped at the time limit of --shrink" };
-    screen.line(&format!(
-        "seed {} fails; reduced from {} to {operations_left}, and from {} to {faults_left}{remark}",
-        plan.settings.seed,
-        counted(operations, "operation"),
-        counted(faults, "fault"),
-    ));
+    let seed = plan.settings.seed;
+    let [operations_text, faults_text] = [counted(operations, "operation"), counted(faults, "fault")];
+    screen.line(&if is_unreduced(plan, shrunk) {
+        format!("seed {seed} fails; not reduced within the time of --shrink: {operations_text} and {faults_text}")
+    } else {
+        let remark = if shrunk.is_minimal { "" } else { "; stopped at the time limit of --shrink" };
+        format!(
+            "seed {seed} fails; reduced from {operations_text} to {operations_left}, and from {faults_text} to {faults_left}{remark}"
+        )
+    });
 
     if let Some(steps) = steps::lines(run) {
         screen.group(Rank::Steps, steps, 1);
@@ -120,11 +130,15 @@ fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
     }
 }
 
+fn is_unreduced(plan: &Plan, shrunk: &Shrunk) -> bool {
+    !shrunk.is_minimal && steps::size(plan) == steps::size(&shrunk.plan)
+}
+
 /// Returns the lines that compare a plan with its reduced form.
 fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
     let Shrunk { tries, is_minimal, .. } = *shrunk;
     let [before, after] = [plan, &shrunk.plan].map(steps::size);
-    let remark = match (is_minimal, before == after) {
+    let remark = match (is_minimal, is_unreduced(plan, shrunk)) {
         (true, _) => "",
         (false, true) => "; --shrink reached its time limit before it could remove anything",
         (false, false) => "; stopped at the time limit of --shrink",

@@ -1,6 +1,6 @@
 //! `--last`: the job of the newest test that did not pass.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use super::command_line::CommandLine;
@@ -12,29 +12,13 @@ use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::SUBMISSIONS;
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
-use crate::workbench::report::outcome::Outcome;
+use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::runs::GRADES_PAGE;
 use crate::workbench::text::format::with_path;
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
-    let store = &args.output.store.path;
-    check_submission(store, line)?;
-    let (report, task) = match Failure::newest(store, |error| Err(invalid(error.to_string())))? {
-        None => return Err(invalid(format!("--last: {} has no failed test", store.display()))),
-        Some(Failure::Test(report)) => (report, Flags::default()),
-        Some(Failure::Task(FailedTask { name, repetition: Repetition::Report(report), .. })) => {
-            (store.join(report), Flags::default().with("--task", name))
-        }
-        Some(Failure::Task(FailedTask { name, repetition: Repetition::Grade { args, reason }, .. })) => {
-            let words = args.into_iter().map(|word| Flag { name: String::new(), value: Some(word.into()) });
-            let command = line.command("grade", &words.collect());
-            return Err(invalid(format!(
-                "--last: the last failure is task {name} ({reason}). Only a grade repeats that check: {command}"
-            )));
-        }
-    };
-
+    let (report, task) = newest_report(&args.output.store.path, line)?;
     let origin = Origin::new(Outcome::read(&report)?, &report);
     let mut recorded = origin.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
@@ -69,8 +53,43 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
 }
 
+/// Returns the report of the last failure, and the flag of its task if the report lacks that.
+fn newest_report(store: &Path, line: &CommandLine<'_>) -> io::Result<(PathBuf, Flags)> {
+    check_submission(store, line)?;
+    match Failure::newest(store, |error| Err(invalid(error.to_string())))? {
+        None => Err(invalid(format!("--last: {} has no failed test", store.display()))),
+        Some(Failure::Test(report)) => Ok((report, Flags::default())),
+        Some(Failure::Task(FailedTask { name, repetition: Repetition::Report(report), .. })) => {
+            Ok((store.join(report), Flags::default().with("--task", name)))
+        }
+        Some(Failure::Task(FailedTask { name, repetition: Repetition::Grade { args, reason }, .. })) => {
+            let words = args.into_iter().map(|word| Flag { name: String::new(), value: Some(word.into()) });
+            let command = line.command("grade", &words.collect());
+            Err(invalid(format!(
+                "--last: the last failure is task {name} ({reason}). Only a grade repeats that check: {command}"
+            )))
+        }
+    }
+}
+
+/// Returns the report of the last failure, if a search can reduce its test.
+pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result<(PathBuf, Origin)> {
+    let (report, _) = newest_report(store, line)?;
+    let origin = Origin::new(Outcome::read(&report)?, &report);
+    let obstacle = match origin.outcome.verdict {
+        Status::Invalid if report.join("plan.json").exists() => return Ok((report, origin)),
+        Status::Invalid => "has too many operations for a plan",
+        Status::Valid => "is valid, and has failed only its task",
+        _ => "is unknown",
+    };
+    Err(invalid(format!(
+        "--last: the test of {} {obstacle}; expected an invalid test with a plan. `test --last` repeats it",
+        report.display()
+    )))
+}
+
 /// Refuses the program of a project in place of a submission's, which usually has the same name.
-pub(super) fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
+fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
     let is_of_project = line.flags.has("--bin") && values_of("--bin", &line.typed).is_empty();
     let store = store.canonicalize().unwrap_or_default();
     let (Some(name), Some(submissions)) = (store.file_name(), store.parent()) else { return Ok(()) };

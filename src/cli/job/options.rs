@@ -230,6 +230,9 @@ pub(in crate::cli) struct WorkloadArgs {
     /// Draw the maximum writes of each key from a Zipf distribution, up to 256
     #[arg(long)]
     zipf_writes: bool,
+    /// Leave cas out of lin-kv, for a protocol that has only reads and writes
+    #[arg(long)]
+    no_cas: bool,
 }
 
 impl WorkloadArgs {
@@ -240,6 +243,7 @@ impl WorkloadArgs {
         settings.max_txn_length = self.max_txn_length;
         settings.max_writes_per_key = self.max_writes_per_key;
         settings.transactions.zipf_writes = self.zipf_writes;
+        settings.search.omits_cas = self.no_cas;
     }
 }
 

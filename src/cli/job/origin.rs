@@ -102,6 +102,14 @@ impl Origin {
         self.outcome.reduced
     }
 
+    pub(in crate::cli) const fn was_virtual(&self) -> bool {
+        self.subject.is_virtual
+    }
+
+    pub(in crate::cli) fn finding(&self) -> Option<&str> {
+        self.outcome.finding.as_deref()
+    }
+
     /// Returns the recorded flags that describe the test. They never select a program.
     pub(super) fn flags(&self, line: &CommandLine<'_>) -> io::Result<Flags> {
         Ok(line.parse::<TestArgs>(&self.outcome.flags)?.1.filter(describes_test))
@@ -110,20 +118,21 @@ impl Origin {
     /// Returns the command that runs a test with the program. Each word of the file is quoted again, so a shell runs no
     /// other command.
     fn command(&self, test: &str, line: &CommandLine<'_>) -> String {
+        let subcommand = line.typed.first().map_or("test".into(), |word| word.to_string_lossy());
         let sim = if self.subject.is_virtual { " --sim" } else { "" };
 
         // A `NodeProgram` tests itself.
         let command = self.outcome.command.as_deref().map(quoted_words).unwrap_or_default();
         let has_bin = command.iter().any(|word| word == "--bin" || word.starts_with("--bin="));
         if let Some(program) = command.first().filter(|_| !has_bin) {
-            return format!("{program} test {test}{sim}");
+            return format!("{program} {subcommand} {test}{sim}");
         }
 
         let mut words = quoted_words(&self.subject.name);
         if words.len() > 1 {
             words.insert(1, "--".to_owned());
         }
-        format!("{} test {test}{sim} --bin {}", line.own.command(), words.join(" "))
+        format!("{} {subcommand} {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
 }
 

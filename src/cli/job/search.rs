@@ -12,11 +12,12 @@ use super::options::{Concurrency, NO_PROJECT};
 use super::origin::Origin;
 use super::program::Program;
 use super::search_args::ExploreArgs;
-use super::{slips, task};
+use super::{last, origin, slips, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{
     DataFolder, NOTHING_DRAWN, Runner, Seeds, default_faults, nodes_in_faults,
@@ -65,11 +66,19 @@ pub(in crate::cli) struct Search {
     pub(in crate::cli) task: Option<Task>,
     /// The flags that replace or extend the rules of the task.
     pub(in crate::cli) changes: Flags,
+    /// With `--last`: the failed test whose plan the options name.
+    pub(in crate::cli) last: Option<Origin>,
 }
 
 impl Search {
     pub(in crate::cli) fn resolve(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<Self> {
         slips::check(&args.job, line)?;
+        if args.last {
+            let (report, origin) = last::invalid_report(&args.output.store.path, line)?;
+            let flags = line.flags.without(&["--last"]).with("--plan", report).with("--seeds", "1");
+            let (args, _) = line.parse(flags.words())?;
+            return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
+        }
         if let Some(reason) =
             args.job.plan.as_deref().and_then(Origin::read).and_then(|origin| origin.outcome.task_failure)
         {
@@ -82,7 +91,7 @@ impl Search {
 
     fn with_task(args: ExploreArgs, flags: &Flags, line: &CommandLine<'_>) -> io::Result<Self> {
         let Some(task) = task::of(flags)? else {
-            return Ok(Self { args, task: None, changes: Flags::default() });
+            return Ok(Self { args, task: None, changes: Flags::default(), last: None });
         };
 
         let rules = task::flags(&task, line)?.only(&OF_TASK);
@@ -90,7 +99,7 @@ impl Search {
         let job_of = |flags: &Flags| line.parse::<ExploreArgs>(flags.words()).ok().map(|(args, _)| args.job);
         let changes = task::changes_to(&rules, flags, job_of);
         let (args, _) = line.parse(task::under(&rules, flags).words())?;
-        Ok(Self { args, task: Some(task), changes })
+        Ok(Self { args, task: Some(task), changes, last: None })
     }
 
     /// Whether `--plan` names the plan of a test that ended early.
@@ -111,11 +120,19 @@ impl Search {
     pub(in crate::cli) fn are_same(one: &str, other: &str, line: &CommandLine<'_>) -> bool {
         let identity = |text: &str| {
             let (args, flags) = line.parse(shlex::split(text)?).ok()?;
-            let Self { mut args, task, .. } = Self::with_task(args, &flags, line).ok()?;
+            let search = Self::with_task(args, &flags, line).ok()?;
+            let drawn = search.drawn(Driver::Traced, &flags);
+            let Self { mut args, task, .. } = search;
             args.job.args.splice(..0, args.job.positional.drain(..));
-            let ExploreArgs { job, first_seed, real_time, check_determinism, new_starts, .. } = args;
+            let ExploreArgs { job, first_seed, time_scale, real_time, check_determinism, new_starts, .. } =
+                args;
             let first_seed = first_seed.or(job.plan.is_none().then_some(0));
-            Some((job, task.map(|task| task.name), first_seed, [real_time, check_determinism, new_starts]))
+            Some((
+                job,
+                task.map(|task| task.name),
+                (first_seed, time_scale, drawn),
+                [real_time, check_determinism, new_starts],
+            ))
         };
         one == other || identity(one).is_some_and(|one| Some(one) == identity(other))
     }
@@ -137,9 +154,17 @@ impl Search {
         let planned_seed = planned.as_ref().map(|plan| plan.settings.seed);
         let (mut plan, drawn) = match planned {
             Some(plan) => (plan, NOTHING_DRAWN),
-            None => (self.fixed(driver)?, self.drawn(driver)),
+            None => (self.fixed(driver)?, self.drawn(driver, &line.flags)),
         };
+        plan.settings.faults.extend(drawn.short_stalls.then_some(Fault::Stall));
         let program = Program::new(&args.job, is_virtual, &plan, line)?;
+        if let Some(last) = &self.last {
+            origin::check(None, Some(last), &program, line)?;
+            // In real time, requests overlap without a latency.
+            if is_virtual && !last.was_virtual() && plan.settings.latency.mean == Duration::ZERO {
+                plan.settings.latency = Latency::LOCAL;
+            }
+        }
         program.check()?;
         check_driver(&plan.settings, driver)?;
         // The search needs no journal for simulated nodes: a test runs again for its report.
@@ -190,7 +215,7 @@ impl Search {
         Ok(Plan { workload: load.workload.0, settings: fixed, operations: None })
     }
 
-    fn drawn(&self, driver: Driver) -> Drawn {
+    fn drawn(&self, driver: Driver, given: &Flags) -> Drawn {
         let load = &self.args.job.load;
         Drawn {
             nodes: !self.args.has_fixed_nodes(),
@@ -203,6 +228,12 @@ impl Search {
             pace: load.nemesis_interval.is_none(),
             time_limit: load.time_limit.is_none() && driver != Driver::RealTime && load.fault.is_empty(),
             pause_after_init: true,
+            long_logs: load.workload.0.name() == "kafka" && !given.has("--max-writes-per-key"),
+            // No exercise names stalls, but each machine has them.
+            short_stalls: self.task.is_some()
+                && !given.has("--nemesis")
+                && !given.has("--fault")
+                && driver.can_inject(Fault::Stall),
         }
     }
 }

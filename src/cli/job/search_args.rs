@@ -5,9 +5,10 @@ use std::thread;
 
 use clap::{ArgAction, Args};
 
-use super::options::{JobArgs, OutputArgs};
+use super::options::{JobArgs, OutputArgs, options_in_plan};
 use crate::args::{seconds, whole_number};
 use crate::time::Duration;
+use crate::workbench::environment::settings::TimeScale;
 use crate::workbench::explore::search::{Options, Shard};
 
 /// The number of seeds if no option limits the search.
@@ -33,6 +34,13 @@ pub(in crate::cli) struct ExploreArgs {
     /// Exercise of gossip-glomers, such as 3c: sets the workload, nodes, latency, faults and what is checked
     #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "consistency_models", "plan"])]
     pub(in crate::cli) task: Option<String>,
+    /// Make a small test from the newest failure of the store, also from that of a task or a grade
+    #[arg(long, conflicts_with_all = options_in_plan(),
+        conflicts_with_all = ["plan", "task", "seeds", "first_seed", "shard", "check_determinism", "time_scale"])]
+    pub(super) last: bool,
+    /// Make tests, faults and pauses this many times as long, for nodes with slow timers [default: measured]
+    #[arg(long, value_name = "FACTOR", conflicts_with = "plan", value_parser = whole_number(1..=TimeScale::MAX))]
+    pub(in crate::cli) time_scale: Option<u32>,
     /// Save each reduced plan in this folder, and first run its plans that fit this search
     #[arg(long, value_name = "FOLDER")]
     pub(in crate::cli) regressions: Option<PathBuf>,
@@ -82,16 +90,18 @@ const EXAMPLES: &str = "Examples:
     messenger explore -w broadcast --planted
   Test a solution of Gossip Glomers for a minute, within the rules of its exercise:
     messenger explore --task 3c --bin ./my-node --for 60
+  Make a small test from the failure of a test or a grade:
+    messenger explore --last --bin ./my-node
   Test a node in any language with all faults:
     messenger explore -w lin-kv --bin ./my-node --nemesis all
   Run the third of sixteen parts of a night's search, for `messenger merge`:
     messenger explore -w lin-kv --bin ./my-node --for 8h --keep-going --shard 3/16 --summary 3.json
 
-The options of `messenger test` work here, too, except --last. Each seed draws the settings that no option sets: nodes, clients, rate, \
+The options of `messenger test` work here, too. Each seed draws the settings that no option sets: nodes, clients, rate, \
 time limit, latency, the pause after init_ok, and the kinds and lengths of faults.
 
 Without --nemesis and --fault, the faults are those of the network, pauses, stalled threads, and kills if the program of \
---bin writes to its data folder. With --availability, they are only those of the network.
+--bin writes to its data folder. With --availability, they are only those of the network. A task adds short stalls.
 
 Exit status: 0 no seed failed, 1 a seed failed, 2 most seeds are unknown, 254 invalid arguments, 255 the search ended early.";
 

@@ -73,6 +73,7 @@ const ALL: [ShortHelp; 7] = [
             (
                 "Search",
                 &[
+                    ("last", "Make a small test from the last failure"),
                     ("seeds", "Maximum seeds [default: 1000, unless --for]"),
                     ("for", "Stop after this time"),
                     ("keep-going", "Go on after a failure"),

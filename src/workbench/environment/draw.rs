@@ -7,7 +7,7 @@ use fastrand::Rng;
 use super::fault::{Action, Crash, Cut, Fault, Links, Loss, Skew, node_list};
 use super::partition::Shape;
 use super::scenario::Scenario;
-use super::settings::SearchOptions;
+use super::settings::{SearchOptions, TimeScale};
 use crate::time::Duration;
 
 /// The fraction of messages or calls that a fault affects, and the fractions of a varied fault.
@@ -22,10 +22,11 @@ const DELAYS: [u64; 5] = [20, 100, 400, 1_000, 3_000];
 const COPY_DELAYS: [u64; 4] = [0, 300, 1_000, 3_000];
 
 /// The same in [`Scenario::LateCopies`]: longer than two changes of the leader.
-const LATE_COPY_DELAY: Duration = Duration::from_secs(4);
+const LATE_COPY_DELAY: u64 = 4_000;
 
 /// The longest stall of a thread, in milliseconds.
 const STALLS: [u64; 4] = [5, 20, 20, 100];
+const SHORT_STALL: u64 = 5;
 
 /// The offsets of a clock in milliseconds, and its drifts in percent. Leases assume that drift is small.
 const OFFSETS: [i64; 4] = [30, 300, 1_500, 10_000];
@@ -85,7 +86,11 @@ impl Draw<'_> {
     }
 
     fn stall(&mut self) -> Option<Action> {
-        let longest = Duration::from_millis(self.one_of(STALLS));
+        let longest = Duration::from_millis(if self.options.has_short_stalls {
+            SHORT_STALL
+        } else {
+            self.one_of(STALLS)
+        });
         // Stalls are slow to run, but not those of a paused node.
         let is_stalled =
             |node: &usize| self.options.scenario != Scenario::ExpiredCalls || !self.free.contains(node);
@@ -95,7 +100,7 @@ impl Draw<'_> {
 
     fn duplicate(&mut self) -> Action {
         if self.options.scenario == Scenario::LateCopies {
-            return Action::LateDuplicate(1.0, Links::All, LATE_COPY_DELAY);
+            return Action::LateDuplicate(1.0, Links::All, self.options.time_scale.millis(LATE_COPY_DELAY));
         }
 
         // Duplicates do not keep a cluster from working, so they can be frequent.
@@ -103,7 +108,7 @@ impl Draw<'_> {
         let millis = if self.options.varies_faults { self.one_of(COPY_DELAYS) } else { 0 };
         match millis {
             0 => Action::Duplicate(rate, Links::All),
-            _ => Action::LateDuplicate(rate, Links::All, Duration::from_millis(millis)),
+            _ => Action::LateDuplicate(rate, Links::All, self.options.time_scale.millis(millis)),
         }
     }
 
@@ -209,7 +214,7 @@ impl Draw<'_> {
     }
 
     fn delay(&mut self) -> Duration {
-        Duration::from_millis(match self.options.scenario {
+        self.options.time_scale.millis(match self.options.scenario {
             Scenario::Handover => self.one_of([400, 1_000]),
             _ if self.options.varies_faults => self.one_of(DELAYS),
             _ => DELAY,
@@ -221,7 +226,8 @@ impl Draw<'_> {
         if self.rng.u8(..4) == 0 {
             Skew::Drift { percent: f64::from(sign) * self.one_of(DRIFTS) }
         } else {
-            Skew::Offset { micros: i64::from(sign) * self.one_of(OFFSETS) * 1_000 }
+            let millis = self.one_of(OFFSETS) * i64::from(self.options.time_scale.0);
+            Skew::Offset { micros: i64::from(sign) * millis * 1_000 }
         }
     }
 
@@ -243,8 +249,14 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Draws a pace. Some tests have quick restarts, some have partitions back to back, and some have one long fault.
-    pub(super) fn draw(fault: Fault, scenario: Scenario, time_limit: Duration, rng: &mut Rng) -> Self {
-        let whole_test = time_limit.as_micros() / 1_000;
+    pub(super) fn draw(
+        fault: Fault,
+        scenario: Scenario,
+        time_limit: Duration,
+        scale: TimeScale,
+        rng: &mut Rng,
+    ) -> Self {
+        let whole_test = (time_limit / scale.0).as_micros() / 1_000;
         let (lengths, pauses): (&[u64], &[u64]) = match (scenario, fault) {
             (Scenario::Takeovers, Fault::Partition) => (&[600, 600, 1_500, 4_000], &[0]),
             (Scenario::Takeovers, Fault::Duplicate) => (&[2_000, whole_test], &[0]),
@@ -269,8 +281,8 @@ impl Pace {
             _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
         };
         Self {
-            longest: Duration::from_millis(one_of(rng, lengths)).min(time_limit),
-            longest_pause: Duration::from_millis(one_of(rng, pauses).min(whole_test / 2)),
+            longest: scale.millis(one_of(rng, lengths)).min(time_limit),
+            longest_pause: scale.millis(one_of(rng, pauses).min(whole_test / 2)),
         }
     }
 

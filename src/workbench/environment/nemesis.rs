@@ -125,8 +125,9 @@ struct Source {
 impl Source {
     fn random(fault: Fault, settings: &Settings) -> Self {
         let mut rng = Rng::with_seed(mix(settings.seed ^ mix(fault as u64)));
-        let SearchOptions { varies_pace, scenario, .. } = settings.search;
-        let pace = varies_pace.then(|| Pace::draw(fault, scenario, settings.time_limit, &mut rng));
+        let SearchOptions { varies_pace, scenario, time_scale, .. } = settings.search;
+        let pace =
+            varies_pace.then(|| Pace::draw(fault, scenario, settings.time_limit, time_scale, &mut rng));
         Self { fault, planned: None, open: None, delays: 0, pace, rng }
     }
 

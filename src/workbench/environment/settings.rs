@@ -152,8 +152,33 @@ pub struct SearchOptions {
     /// Replaces the default of [`Settings::init_timeout`].
     pub(crate) init_timeout: Option<Duration>,
     pub(crate) scenario: Scenario,
+    pub(crate) time_scale: TimeScale,
+    /// Random stalls of threads are no longer than on a machine with a usual load.
+    pub(crate) has_short_stalls: bool,
+    /// The clients of `lin-kv` only read and write.
+    pub(crate) omits_cas: bool,
     /// What the history of a valid test has to show.
     pub(crate) requirements: Requirements,
+}
+
+/// A factor for the times of a search, for nodes with slow timers.
+///
+/// It stretches tests, faults, the pauses between them, and the time that the nodes get to recover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TimeScale(pub(crate) u32);
+
+impl TimeScale {
+    pub(crate) const MAX: u32 = 100;
+
+    pub(crate) fn millis(self, millis: u64) -> Duration {
+        Duration::from_millis(millis) * self.0
+    }
+}
+
+impl Default for TimeScale {
+    fn default() -> Self {
+        Self(1)
+    }
 }
 
 /// How far the addresses of nodes are separate. All but `Shared` need a program in virtual time.

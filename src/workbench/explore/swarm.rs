@@ -17,6 +17,15 @@ use crate::workbench::workload::{Workload, properties};
 const PAUSES_AFTER_INIT: [Duration; 3] =
     [Duration::ZERO, Duration::from_micros(500), Settings::PAUSE_AFTER_INIT];
 
+/// One of this many tests has short stalls, apart from those for races between threads. Stalls are slow to run.
+const STALLS_ONE_IN: u8 = 4;
+
+/// One of this many tests that can have long logs has them. The others find the bugs of several logs.
+const LONG_LOGS_ONE_IN: u8 = 3;
+
+/// Maximum messages of a long log.
+const LONG_LOG: usize = 500;
+
 /// The tests to run: their fixed settings, and the settings that the seed determines.
 #[derive(Clone, Debug)]
 pub struct Swarm {
@@ -51,6 +60,10 @@ pub struct Drawn {
     pub time_limit: bool,
     /// The pause between the responses to `init` and the first request: 0 to 10 ms.
     pub pause_after_init: bool,
+    /// Whether some tests have hundreds of writes to one key.
+    pub(crate) long_logs: bool,
+    /// Whether the stalls of the fixed settings are short, and add to the other faults of a test.
+    pub(crate) short_stalls: bool,
 }
 
 impl Drawn {
@@ -65,6 +78,8 @@ impl Drawn {
         pace: true,
         time_limit: false,
         pause_after_init: true,
+        long_logs: false,
+        short_stalls: false,
     };
 }
 
@@ -74,7 +89,9 @@ impl Swarm {
         let mut settings = Settings { seed, has_all_partitions: true, ..self.fixed.clone() };
         let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
 
-        let kinds = if self.drawn.subset_of_faults { &self.fixed.faults } else { self.drawn.faults };
+        settings.faults.retain(|&kind| !(self.drawn.short_stalls && kind == Fault::Stall));
+        let kinds =
+            &if self.drawn.subset_of_faults { settings.faults.clone() } else { self.drawn.faults.to_vec() };
         let scenario = self.scenario(seed, kinds);
         let choices = Choices::of(scenario);
 
@@ -85,7 +102,8 @@ impl Swarm {
             settings.workers = settings.nodes * one_of(&mut rng_for(2), choices.clients_per_node);
         }
         if self.drawn.time_limit {
-            settings.time_limit = Duration::from_secs(one_of(&mut rng_for(6), choices.seconds));
+            settings.time_limit =
+                Duration::from_secs(one_of(&mut rng_for(6), choices.seconds)) * settings.search.time_scale.0;
         }
         if self.drawn.rate {
             // Each doubling of the rate is equally likely.
@@ -110,7 +128,32 @@ impl Swarm {
             settings.search.varies_pace = self.drawn.pace;
             settings.search.scenario = scenario;
         }
+        if self.drawn.short_stalls
+            && (scenario == Scenario::Contention || rng_for(9).u8(..STALLS_ONE_IN) == 0)
+        {
+            settings.faults.push(Fault::Stall);
+            settings.search.has_short_stalls = true;
+            settings.search.varies_pace = self.drawn.pace;
+        }
+        if self.drawn.long_logs && matches!(scenario, Scenario::Mixed | Scenario::Contention) {
+            self.draw_long_logs(&mut settings, &mut rng_for(10));
+        }
         settings
+    }
+
+    /// Lets some tests send all messages to one or two logs.
+    ///
+    /// The usual solution makes a call for each polled message, so these tests need a short latency.
+    fn draw_long_logs(&self, settings: &mut Settings, rng: &mut Rng) {
+        let may_be_local = self.drawn.latency || settings.latency.mean <= Latency::LOCAL.mean;
+        if !may_be_local || rng.u8(..LONG_LOGS_ONE_IN) > 0 {
+            return;
+        }
+        settings.max_writes_per_key = LONG_LOG;
+        settings.key_count.get_or_insert(rng.usize(1..=2));
+        if self.drawn.latency {
+            settings.latency = Latency::LOCAL;
+        }
     }
 
     /// Draws a scenario whose settings the seed determines.

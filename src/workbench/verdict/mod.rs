@@ -291,7 +291,7 @@ fn count_operations(
     }
 
     // If no operation of a kind succeeded, a fault may be the reason.
-    let recovery = settings.stretched(RECOVERY);
+    let recovery = settings.stretched(RECOVERY * settings.search.time_scale.0);
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {

@@ -14,14 +14,14 @@ use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
 
 static TOPOLOGY: Rpc =
-    Rpc::new("topology", "topology_ok", "Suggests neighbours; each node gets it once, after `init`").takes(
-        &[Field::new(
+    Rpc::new("topology", "topology_ok", "Suggests neighbours; each node gets it after each `init`").takes(&[
+        Field::new(
             "topology",
             Map(&List(&Text)),
             "the neighbours of each node",
             r#"{"n1":["n2","n3"],"n2":["n1"],"n3":["n1"]}"#,
-        )],
-    );
+        ),
+    ]);
 
 static BROADCAST: Rpc =
     Rpc::new("broadcast", "broadcast_ok", "Adds a message, which has to reach every node")

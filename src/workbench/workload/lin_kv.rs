@@ -170,6 +170,8 @@ struct Registers {
     readers: Option<usize>,
     /// Whether a `cas` has succeeded.
     has_swapped: bool,
+    /// Whether writes replace all `cas` operations.
+    omits_cas: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -197,6 +199,7 @@ impl Registers {
             group_size,
             readers: has_full_groups.then_some(settings.nodes),
             has_swapped: false,
+            omits_cas: settings.search.omits_cas,
         }
     }
 
@@ -229,7 +232,7 @@ impl Generator for Registers {
         if cx.rng.bool() || !self.has_swapped {
             from = known.unwrap_or(from);
         }
-        let is_write = cx.rng.u8(0..3) == 0 || known.is_none();
+        let is_write = cx.rng.u8(0..3) == 0 || known.is_none() || self.omits_cas;
 
         if is_read {
             read(key)

@@ -36,7 +36,7 @@ use crate::workbench::checker::requirement::Requirements;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::fault::{PlannedFault, Time, parse_time};
 use crate::workbench::environment::network::Distribution;
-use crate::workbench::environment::settings::{Separation, Settings, Topology};
+use crate::workbench::environment::settings::{Separation, Settings, TimeScale, Topology};
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::file_error::{json_error, newer_format};
@@ -91,6 +91,12 @@ impl Plan {
     pub fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
         let mut operations = self.operations.as_ref().map(|operations| operations.iter().cloned());
         self.write_with(operations.as_mut().map(|operations| operations as _), out)
+    }
+
+    /// Whether the plan lists an operation of this kind.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn has_operation(&self, kind: &str) -> bool {
+        self.operations.iter().flatten().any(|planned| planned.operation.f == kind)
     }
 
     /// Writes the plan with these operations instead of its own.
@@ -173,10 +179,15 @@ impl Plan {
             members.push(("require", json!(settings.search.requirements)));
         }
 
+        let is_stretched = settings.search.time_scale != TimeScale::default();
+        if is_stretched {
+            members.push(("time_scale", json!(settings.search.time_scale.0)));
+        }
+
         // A plan has the oldest version that can describe it.
         let is_version_1 =
             members.len() == count_in_version_1 && settings.latency.spread != Distribution::Local;
-        let version = if settings.search.separation == Separation::Hosts {
+        let version = if is_stretched || settings.search.separation == Separation::Hosts {
             3
         } else if is_version_1 {
             1
@@ -378,6 +389,7 @@ struct File {
     start_seed: Option<u64>,
     pause_after_init: Option<String>,
     init_timeout: Option<String>,
+    time_scale: Option<u32>,
     #[serde(default)]
     isolate: bool,
     #[serde(default)]
@@ -410,6 +422,11 @@ impl File {
         settings.search.separation = Separation::of(self.isolate, self.hosts);
         settings.search.requirements = self.require;
 
+        match self.time_scale {
+            None => {}
+            Some(factor @ 1..=TimeScale::MAX) => settings.search.time_scale = TimeScale(factor),
+            Some(factor) => return Err(expected("time_scale", &format!("1 to {}", TimeScale::MAX), factor)),
+        }
         if let Some(json) = &self.rate {
             settings.rate = rate(json)?;
         }

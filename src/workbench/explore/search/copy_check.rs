@@ -42,7 +42,7 @@ fn gives_same_test(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::R
         let settings = checked_test(&swarm.fixed, start_seed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
         let began = OnceCell::new();
-        let has_time = || began.get_or_init(Instant::now).elapsed() < CHECK_TIME_MAX;
+        let has_time = |_: &World| began.get_or_init(Instant::now).elapsed() < CHECK_TIME_MAX;
         runner.run_processes(&mut world, start, &has_time)?.complete()?;
         if world.is_abandoned() {
             return Err(io::Error::other(format!(

@@ -27,7 +27,7 @@ impl DataFolder {
 
         let settings = short_test(runner.driver(), &swarm.fixed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
-        let output = runner.run_processes(&mut world, Start::New, &|| true)?.complete()?;
+        let output = runner.run_processes(&mut world, Start::New, &|_| true)?.complete()?;
         Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
     }
 }
@@ -35,6 +35,7 @@ impl DataFolder {
 pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
     let mut default = Settings::default();
     default.search.separation = fixed.search.separation;
+    default.search.omits_cas = fixed.search.omits_cas;
     default.search.init_timeout = fixed.search.init_timeout;
 
     let (time_limit, recovery) = match driver {

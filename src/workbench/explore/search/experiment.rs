@@ -33,8 +33,9 @@ const CONTEXT: usize = 20;
 
 /// Adds the experiment to the results of a failed run of `plan`, if the plan is valid without one of its last faults.
 ///
-/// The runs of the plan have to be repeatable. Otherwise, a difference can be chance.
-pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run) {
+/// The runs of the plan have to be repeatable. Otherwise, a difference can be chance. There is no experiment unless it
+/// ends while `has_time` is `true`: without a fault, nodes can flood the network.
+pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run, has_time: &dyn Fn() -> bool) {
     let faults = &plan.settings.planned_faults;
     let mut indices: Vec<_> = (0..faults.len()).collect();
     indices.sort_by_key(|&index| faults[index].at);
@@ -42,10 +43,10 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run) {
     let without = |index: usize| {
         let mut plan = plan.clone();
         plan.settings.planned_faults.remove(index);
-        let run = runner.run_for_report(plan);
-        (run.results.verdict == Verdict::Valid).then_some((&faults[index], run))
+        let run = runner.run_for_report(plan, has_time);
+        (run.results.verdict == Verdict::Valid && !run.world.is_abandoned()).then_some((&faults[index], run))
     };
-    let mut last = indices.into_iter().rev().take(FAULTS_MAX).take_while(|_| !runner.is_stopped());
+    let mut last = indices.into_iter().rev().take(FAULTS_MAX).take_while(|_| has_time());
     let Some((fault, valid)) = last.find_map(without) else { return };
     let (Some(with), Some(without)) = (Outputs::of(&failed.world), Outputs::of(&valid.world)) else { return };
 

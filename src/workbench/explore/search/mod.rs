@@ -15,9 +15,11 @@ mod runner;
 mod saved;
 mod seeds;
 mod shard;
+mod short;
 mod starts;
 #[cfg(test)]
 mod tests;
+mod time_scale;
 mod unknown;
 
 use std::cell::Cell;
@@ -32,14 +34,16 @@ pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
-pub(crate) use self::reduce::{Reduction, ReductionLimits, reduce};
+pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
 pub(crate) use self::references::References;
 use self::runner::Start;
 pub(crate) use self::runner::{Run, Runner};
 pub(crate) use self::saved::{fits, run_saved};
 pub(crate) use self::seeds::{NOTHING_DRAWN, Seeds, default_faults, nodes_in_faults};
 pub(crate) use self::shard::Shard;
+pub(crate) use self::short::short_failure;
 use self::starts::COPY_DIFFERS;
+pub(crate) use self::time_scale::Waits;
 pub(crate) use self::unknown::{UnknownGroup, UnknownSeeds};
 use super::shrink::trials::join_all;
 use super::{FoundFailure, Swarm, Tried, difference, first_difference};
@@ -198,7 +202,7 @@ impl<'a, O: Observer> Search<'a, O> {
         let is_shared = plan.settings.search.start_seed == Some(starts::start_seed_of_group(seed));
         let difference = self.options.checks_determinism.then(|| self.difference(&plan)).flatten();
         let mut run = self.run_confirmed(&plan);
-        let recovered = run_with_long_recovery(self.runner, &run);
+        let recovered = run_with_long_recovery(self.runner, &run, &|| true);
         if self.runner.is_stopped() {
             return;
         }

@@ -30,6 +30,9 @@ const PROGRAM_SEEDS_MAX: u64 = 3;
 /// Maximum runs of the reduced test in real time, until one fails.
 const REAL_TIME_ATTEMPTS: usize = 3;
 
+/// Time after the limit of a reduction in which the smaller test is examined. The run for its report has no limit.
+const EXAMINATION_MAX: RealDuration = RealDuration::from_secs(5);
+
 #[derive(Clone, Copy)]
 pub(crate) struct ReductionLimits {
     /// The search for a smaller plan ends after this time, also in the middle of a test.
@@ -42,15 +45,22 @@ pub(crate) struct ReductionLimits {
 
 pub(crate) enum Reduction {
     /// The smaller plan has failed again, in `run`. `took` is the time that it took to find it.
-    ///
-    /// `is_repeatable` is `false` if a program in virtual time has sent other messages in a second run.
-    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration, is_repeatable: bool },
+    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration, doubt: Option<Doubt> },
     /// The smaller plan passes with a long recovery, so it does not show the bug. This is a run of the whole plan.
     OnlySlow(Box<Run>),
     /// The test did not fail again.
     NotRepeated,
     /// A signal has ended the reduction. This is the smallest plan so far, which has not run again.
     Interrupted(Box<Plan>),
+}
+
+/// Why a reduced test may not show the bug.
+#[derive(Clone, Copy)]
+pub(crate) enum Doubt {
+    /// A program in virtual time has sent other messages in a second run.
+    NotRepeatable,
+    /// The time ended during the runs with a long recovery, or before a second run had ended.
+    NotExamined,
 }
 
 /// Reduces a failed test. The run in the result has a journal, for its report.
@@ -89,30 +99,46 @@ impl Reducer<'_> {
 
         let smallest = Box::new(shrunk.plan.clone());
         let attempts = if runner.driver().is_virtual() { 1 } else { REAL_TIME_ATTEMPTS };
-        let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan)));
+        let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan), &|| true));
+        let has_time = &|| self.is_before(self.limits.time.saturating_add(EXAMINATION_MAX));
         let reduction = match runs.find(|run| fails_with(run, &failure.signature)) {
             None => Reduction::NotRepeated,
-            Some(run) if run_with_long_recovery(runner, &run).is_some() => {
-                Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan))))
+            Some(run) if run_with_long_recovery(runner, &run, has_time).is_some() => {
+                Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan), &|| true)))
             }
             Some(mut run) => {
-                let repeats = runner.driver().is_virtual() && self.repeats(&shrunk.plan, &run);
-                if repeats {
-                    experiment::explain(runner, &with_journal(&shrunk.plan), &mut run);
+                let repeats = runner
+                    .driver()
+                    .is_virtual()
+                    .then(|| self.repeats(&shrunk.plan, &run, has_time))
+                    .flatten();
+                if repeats == Some(true) {
+                    experiment::explain(runner, &with_journal(&shrunk.plan), &mut run, has_time);
                 }
-                let is_repeatable = repeats || runner.driver() != Driver::Traced;
-                Reduction::Reduced { run: Box::new(run), shrunk, took, is_repeatable }
+                let doubt = match (runner.driver(), repeats) {
+                    (Driver::Traced, Some(false)) => Some(Doubt::NotRepeatable),
+                    (Driver::Traced, None) => Some(Doubt::NotExamined),
+                    _ => None,
+                };
+                Reduction::Reduced { run: Box::new(run), shrunk, took, doubt }
             }
         };
         runner.check_stopped()?;
         Ok(if interrupt::signal().is_some() { Reduction::Interrupted(smallest) } else { reduction })
     }
 
-    /// Whether a second run of a plan gives the same test. A run of copies is quicker, but can differ by itself.
-    fn repeats(&self, plan: &Plan, first: &Run) -> bool {
-        let is_same = |second: Run| first_difference(&first.world, &second.world).is_none();
-        (self.runner.can_copy(&plan.settings) && is_same(self.runner.run(with_journal(plan))))
-            || is_same(self.runner.run_for_report(with_journal(plan)))
+    /// Whether a second run of a plan gives the same test; `None` if the time ends first.
+    ///
+    /// A run of copies is quicker, but can differ by itself.
+    fn repeats(&self, plan: &Plan, first: &Run, has_time: &dyn Fn() -> bool) -> Option<bool> {
+        let is_same = |second: &Run| first_difference(&first.world, &second.world).is_none();
+        if self.runner.can_copy(&plan.settings)
+            && is_same(&self.runner.run_while(with_journal(plan), has_time)?)
+        {
+            return Some(true);
+        }
+        let second = self.runner.run_for_report(with_journal(plan), has_time);
+        (!second.world.is_abandoned()).then(|| is_same(&second))
     }
 
     /// Most of a small test of a program is the start of its nodes and the recovery. So this tries to save both first.

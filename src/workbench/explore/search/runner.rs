@@ -82,6 +82,16 @@ impl<'a> Runner<'a> {
         self.run_nodes(world, start, &|| true);
     }
 
+    /// Runs new nodes, and discards their output. Processes end as soon as the test `is_done`.
+    pub(super) fn run_until(&self, world: &mut World, is_done: &dyn Fn(&World) -> bool) -> io::Result<()> {
+        if self.driver().has_processes() {
+            self.run_processes(world, Start::New, &|world| !is_done(world))?.complete()?;
+        } else {
+            self.drive(world, Start::New);
+        }
+        Ok(())
+    }
+
     /// Runs a test, with copies if its plan and the program allow that.
     pub(super) fn run(&self, plan: Plan) -> Run {
         self.run_prepared(plan, Start::Copied, |_| {}, &|| true)
@@ -97,8 +107,10 @@ impl<'a> Runner<'a> {
     }
 
     /// Like [`run_anew`](Self::run_anew), but slower: stderr has its exact place among the messages.
-    pub(super) fn run_for_report(&self, plan: Plan) -> Run {
-        self.run_prepared(plan, Start::New, |world| world.event_log().is_exact = true, &|| true)
+    ///
+    /// The test is abandoned as soon as `has_time` is `false`.
+    pub(super) fn run_for_report(&self, plan: Plan, has_time: &dyn Fn() -> bool) -> Run {
+        self.run_prepared(plan, Start::New, |world| world.event_log().is_exact = true, has_time)
     }
 
     /// Runs a test of simulated nodes to its end, also after a signal. Returns `None` for processes.
@@ -136,12 +148,13 @@ impl<'a> Runner<'a> {
             return None;
         }
 
+        let goes_on = &|_: &World| has_time();
         let may_copy = start == Start::Copied && self.can_copy(world.settings());
-        let copied = may_copy.then(|| self.run_processes(world, Start::Copied, has_time));
+        let copied = may_copy.then(|| self.run_processes(world, Start::Copied, goes_on));
         // A copy fails before the test begins, so the world is unchanged.
         let copied =
             copied.and_then(|copied| copied.map_err(|error| self.end_copies(&error.to_string())).ok());
-        let output = copied.map_or_else(|| self.run_processes(world, Start::New, has_time), Ok);
+        let output = copied.map_or_else(|| self.run_processes(world, Start::New, goes_on), Ok);
         output.and_then(ProcessOutput::complete).map_err(|error| self.stop(error)).ok()
     }
 
@@ -156,7 +169,7 @@ impl<'a> Runner<'a> {
         KEPT.take();
     }
 
-    /// Runs the nodes in a temporary folder.
+    /// Runs the nodes in a temporary folder. Abandons the test unless it `goes_on`.
     ///
     /// # Errors
     /// If a node cannot be started or copied at the beginning.
@@ -164,7 +177,7 @@ impl<'a> Runner<'a> {
         &self,
         world: &mut World,
         start: Start,
-        has_time: &dyn Fn() -> bool,
+        goes_on: &dyn Fn(&World) -> bool,
     ) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
         let started = SystemTime::now();
@@ -172,7 +185,7 @@ impl<'a> Runner<'a> {
             self.subject.run(world, data, &folder.0, originals, |world, _| {
                 // Another test can already fail because of this one.
                 self.note_reach(world);
-                if !has_time() {
+                if !goes_on(world) {
                     world.abandon();
                 }
             })

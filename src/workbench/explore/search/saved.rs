@@ -20,6 +20,7 @@ pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
 
     plan.workload.name() == workload.name()
         && !saved.has_fault(|fault| !is_searched(fault))
+        && !(fixed.search.omits_cas && plan.has_operation("cas"))
         && saved.transactions.models == fixed.transactions.models
         && [Availability::None, fixed.availability].contains(&saved.availability)
         && saved.search.requirements.iter().all(is_required)
@@ -47,9 +48,9 @@ pub(crate) fn run_saved(runner: &Runner<'_>, plan: Plan) -> io::Result<Option<Ru
         run.results = Results::of_command(&run.world, operations);
         run
     };
-    let run = judged(runner.run_for_report(plan));
+    let run = judged(runner.run_for_report(plan, &|| true));
     // As in the search, nodes that are only slow do not fail.
-    let run = run_with_long_recovery(runner, &run).map_or(run, judged);
+    let run = run_with_long_recovery(runner, &run, &|| true).map_or(run, judged);
     runner.check_stopped()?;
     Ok((!runner.is_stopped()).then_some(run))
 }

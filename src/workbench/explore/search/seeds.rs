@@ -4,7 +4,7 @@ use super::data_folder::DataFolder;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::network::{Distribution, Latency};
-use crate::workbench::environment::settings::Settings;
+use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 
@@ -18,6 +18,8 @@ pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
     pace: false,
     time_limit: false,
     pause_after_init: false,
+    long_logs: false,
+    short_stalls: false,
 };
 
 /// Makes the plan of each seed.
@@ -41,6 +43,20 @@ impl Seeds {
             settings.search.start_seed = start_seed;
         }
         Plan { workload: self.swarm.workload, settings, operations: self.operations.clone() }
+    }
+
+    /// Replaces the plan that the user has given.
+    pub(crate) fn set_plan(&mut self, plan: Plan) {
+        self.planned_seed = Some(plan.settings.seed);
+        self.swarm.fixed = Settings { journal_size: self.swarm.fixed.journal_size, ..plan.settings };
+        self.operations = plan.operations;
+    }
+
+    /// Stretches the times of all seeds, and the time in which the nodes have to recover.
+    pub(crate) fn set_time_scale(&mut self, scale: TimeScale) {
+        let fixed = &mut self.swarm.fixed;
+        fixed.search.time_scale = scale;
+        fixed.recovery = fixed.recovery * scale.0;
     }
 
     pub(crate) fn settings(&self, seed: u64) -> Settings {

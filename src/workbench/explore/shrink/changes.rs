@@ -151,6 +151,20 @@ pub(crate) fn without_node(plan: &Plan, index: usize) -> Option<Plan> {
     Some(plan)
 }
 
+/// Removes a node, and gives its operations to the clients of the node with the index `heir`.
+pub(super) fn merged_node(plan: &Plan, index: usize, heir: usize) -> Option<Plan> {
+    let Settings { nodes, workers, .. } = plan.settings;
+    let mut plan = plan.clone();
+    let mut own =
+        plan.operations.as_mut()?.iter_mut().filter(|operation| operation.worker % nodes == index).peekable();
+    own.peek().filter(|_| heir != index && heir < workers)?;
+    for operation in own {
+        operation.worker =
+            Some(operation.worker - index + heir).filter(|&worker| worker < workers).unwrap_or(heir);
+    }
+    without_node(&plan, index)
+}
+
 /// The number of a worker after the node with the index `removed` is removed from `nodes` nodes. `None` if the worker
 /// belongs to that node.
 fn renumber_worker(worker: usize, nodes: usize, removed: usize) -> Option<usize> {

@@ -20,7 +20,8 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 pub(super) use self::changes::without_node;
 use self::changes::{
     TIME_LIMIT_MIN, briefer_faults, constant_latency, cuts, denser, earlier, ended_at, fewer_workers,
-    has_target, no_idle_workers, no_latency, one_worker_per_node, shorter, simpler_crashes, without_kind,
+    has_target, merged_node, no_idle_workers, no_latency, one_worker_per_node, shorter, simpler_crashes,
+    without_kind,
 };
 use self::trials::{OneThread, Trials};
 use crate::time::Duration;
@@ -29,6 +30,9 @@ use crate::workbench::world::plan::Plan;
 
 /// Maximum operations and faults of a plan that is tried with other seeds.
 const SMALL_MAX: usize = 100;
+
+/// Maximum nodes of a plan in which nodes are merged: as many as a search draws.
+const MERGED_NODES_MAX: usize = 5;
 
 /// The result of [`shrink`].
 #[derive(Clone, Debug)]
@@ -182,6 +186,16 @@ impl Shrinker<'_> {
         self.keep_each(&nodes, |plan, &node| without_node(plan, node));
     }
 
+    /// Removes one node whose operations another node can run. Only a few nodes are worth a test for each pair.
+    fn merge_nodes(&mut self) {
+        let nodes = 0..self.plan.settings.nodes;
+        if nodes.len() <= MERGED_NODES_MAX {
+            let pairs: Vec<_> =
+                nodes.clone().rev().flat_map(|node| nodes.clone().map(move |heir| (node, heir))).collect();
+            self.keep_first_change(&pairs, |plan, &(node, heir)| merged_node(plan, node, heir));
+        }
+    }
+
     /// Tries each reduction. Returns whether the plan has changed.
     fn pass(&mut self, level: Level) -> bool {
         self.level = level;
@@ -202,6 +216,9 @@ impl Shrinker<'_> {
         }
         self.simplify(&[denser, one_worker_per_node, no_idle_workers, fewer_workers]);
         self.simplify(&[constant_latency, no_latency, earlier, shorter, briefer_faults]);
+        if self.reductions == reductions {
+            self.merge_nodes();
+        }
 
         self.reductions > reductions
     }
@@ -385,6 +402,20 @@ mod tests {
         ] {
             assert_eq!(actions(&shrunk(crash.clone(), needed, 1).plan), [left]);
         }
+    }
+
+    #[test]
+    fn a_node_is_removed_if_another_one_can_run_its_operations() {
+        let row = |worker| format!(r#"{{"at": "0s", "worker": {worker}, "f": "echo", "value": {worker}}}"#);
+        let rows = [0, 1, 2, 3].map(row).join(",");
+        let plan = Plan::from_json(&format!(r#"{{"workload": "echo", "nodes": 4, "operations": [{rows}]}}"#))
+            .unwrap();
+        let still_fails = |plan: &Plan| {
+            let nodes =
+                plan.operations.iter().flatten().map(|operation| operation.worker % plan.settings.nodes);
+            nodes.clone().count() == 4 && nodes.collect::<BTreeSet<_>>().len() > 1
+        };
+        assert_eq!(shrink(plan, 1, still_fails, || true).plan.settings.nodes, 2);
     }
 
     #[test]

@@ -89,7 +89,9 @@ impl Logs {
             unpolled: BTreeSet::new(),
             messages: 0,
             nodes: settings.nodes.max(1),
-            crash_each: Duration::from_micros(CRASH_EACH.as_micros() / clients as u64),
+            crash_each: Duration::from_micros(
+                (CRASH_EACH * settings.search.time_scale.0).as_micros() / clients as u64,
+            ),
             crash_at: None,
             clients: vec![ClientState::default(); clients],
         }

@@ -72,8 +72,8 @@ impl Clients {
                 is_by_node && earlier.operation.f == probe.operation.f && is_served(earlier)
             });
             let is_excused = !has_timed_out && (refers_to_leader || !has_served_earlier);
-            let is_late =
-                probe.interval.invoked - progress.started >= self.settings.stretched(PROGRESS_TIMEOUT);
+            let is_late = probe.interval.invoked - progress.started
+                >= self.settings.stretched(PROGRESS_TIMEOUT * self.settings.search.time_scale.0);
 
             if is_served(probe) || is_excused || is_late {
                 if has_timed_out && !cluster.end_if_flooded(probe.node) {

@@ -2,5 +2,6 @@
 
 mod copies;
 mod durable_nodes;
+mod fit;
 mod reduction;
 mod search;

@@ -1,0 +1,74 @@
+//! The tests before the first seed: they measure the time scale of the nodes, or shorten the last failure.
+
+use std::io;
+use std::time::Duration;
+
+use super::output::Output;
+use super::print::print_line;
+use crate::workbench::environment::settings::TimeScale;
+use crate::workbench::explore::Drawn;
+use crate::workbench::explore::search::{Runner, Seeds, Waits, short_failure};
+use crate::workbench::interrupt;
+use crate::workbench::text::format::counted;
+use crate::workbench::world::plan::Plan;
+
+/// Fits the seeds to the nodes, and prints what has changed. Returns whether a short test replaces the last failure.
+pub(super) fn prepare(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::Result<bool> {
+    let Output { args, last, .. } = *output;
+    let change = match (last, args.time_scale) {
+        (Some(last), _) => shorten(runner, last.finding(), args.shrink.into(), seeds),
+        (None, Some(factor)) => {
+            seeds.set_time_scale(TimeScale(factor));
+            Some(format!("time scale {factor}"))
+        }
+        (None, None) => match measure(runner, seeds) {
+            Err(_) if interrupt::signal().is_some() => None,
+            measured => measured?,
+        },
+    };
+    let Some(line) = change else { return Ok(false) };
+    output.progress.suspend(|| print_line(args, &line))?;
+    Ok(last.is_some())
+}
+
+/// Replaces a long plan with a short one that has its finding, if half of the time of `--shrink` suffices to find one.
+fn shorten(
+    runner: &Runner<'_>,
+    finding: Option<&str>,
+    shrink: Duration,
+    seeds: &mut Seeds,
+) -> Option<String> {
+    let settings = seeds.swarm.fixed.clone();
+    let long = Plan { workload: seeds.swarm.workload, settings, operations: seeds.operations.clone() };
+    let short = short_failure(runner, &long, finding, shrink / 2)?;
+    let [before, after] = [&long, &short].map(|plan| plan.operations.as_ref().map_or(0, Vec::len));
+    seeds.set_plan(short);
+    Some(format!(
+        "the last failure has {}; a test with {after} has the same finding",
+        counted(before, "operation")
+    ))
+}
+
+/// Stretches the seeds if the nodes are slow to elect a leader.
+fn measure(runner: &Runner<'_>, seeds: &mut Seeds) -> io::Result<Option<String>> {
+    let swarm = &seeds.swarm;
+    let Drawn { time_limit, pace, .. } = swarm.drawn;
+    let draws_times = time_limit || (pace && !swarm.fixed.faults.is_empty());
+    if !(draws_times && runner.driver().is_virtual() && swarm.workload.may_need_a_leader()) {
+        return Ok(None);
+    }
+
+    let waits = Waits::measure(runner, swarm)?;
+    let scale = waits.time_scale();
+    seeds.set_time_scale(scale);
+    let failover = waits.failover.map(|wait| format!(", and {:.1} s after a partition", wait.as_secs_f64()));
+    Ok((scale != TimeScale::default()).then(|| {
+        format!(
+            "time scale {}: the nodes served a write {:.1} s after init{}; tests and faults are longer by this factor \
+             (--time-scale sets it)",
+            scale.0,
+            waits.start.as_secs_f64(),
+            failover.unwrap_or_default(),
+        )
+    }))
+}

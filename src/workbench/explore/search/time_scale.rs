@@ -1,0 +1,143 @@
+//! Measures how long a cluster needs to serve requests, after its start and after it has lost its busiest node.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use super::data_folder::short_test;
+use super::runner::Runner;
+use crate::time::{Duration, Instant};
+use crate::workbench::environment::fault::{Action, Cut, Links, PlannedFault};
+use crate::workbench::environment::settings::{Settings, TimeScale};
+use crate::workbench::explore::Swarm;
+use crate::workbench::history::Operation;
+use crate::workbench::history::data::Data;
+use crate::workbench::world::{World, is_served};
+
+/// The wait for which the times of a search are chosen: an election with timeouts of 0.4 to 0.8 s.
+const USUAL_WAIT: Duration = Duration::from_millis(500);
+
+/// A shorter wait is an unlucky one of such a cluster, and changes no time.
+const LONG_WAIT: Duration = Duration::from_millis(1_250);
+
+/// The longest waits that are measured. A cluster without failover takes the whole time of the second one.
+const START_MAX: Duration = Duration::from_secs(20);
+const FAILOVER_MAX: Duration = Duration::from_secs(10);
+
+/// The smallest cluster that has a majority without one node.
+const NODES: usize = 3;
+
+/// Operations per second.
+const RATE: u32 = 20;
+
+/// Maximum clients: enough for a timeout as long as [`START_MAX`].
+const CLIENTS_MAX: usize = 400;
+
+/// Number of served writes whose messages show the busiest node.
+const WRITES: usize = 10;
+
+/// The times until a cluster served a write.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Waits {
+    /// From the responses to `init`. It is zero if the cluster served none.
+    pub(crate) start: Duration,
+    /// From a partition of the busiest node, if the other nodes served one.
+    pub(crate) failover: Option<Duration>,
+}
+
+impl Waits {
+    /// Runs up to two tests in virtual time. They are the same for all seeds and shards, so these agree on the result.
+    pub(crate) fn measure(runner: &Runner<'_>, swarm: &Swarm) -> io::Result<Self> {
+        let mut settings = Settings { time_limit: START_MAX, ..short_test(runner.driver(), &swarm.fixed) };
+        if swarm.drawn.nodes {
+            settings.nodes = NODES;
+        }
+        // With fewer clients, all could wait for their timeouts when the nodes are ready.
+        let clients = (swarm.workload.patience(&settings) * RATE).as_micros() / 1_000_000;
+        settings.workers = usize::try_from(clients)
+            .unwrap_or_default()
+            .clamp(1, CLIENTS_MAX)
+            .next_multiple_of(settings.nodes);
+        settings.rate = Some(RATE.into());
+        let run = |settings: Settings, is_done: &dyn Fn(&World) -> bool| {
+            let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
+            runner.run_until(&mut world, is_done).map(|()| world)
+        };
+
+        let world =
+            run(settings.clone(), &|world| served(world, Instant::START, None).nth(WRITES).is_some())?;
+        let times = || served(&world, Instant::START, None).take(WRITES);
+        let (Some(first), Some(last)) = (times().min(), times().max()) else { return Ok(Self::default()) };
+        let start = first - world.started();
+        let Some(leader) = busiest(&world, first, last).filter(|_| settings.nodes >= NODES) else {
+            return Ok(Self { start, failover: None });
+        };
+
+        let others = settings.node_numbers().filter(|&node| node != leader).collect();
+        let action = Action::Partition(Links::Some(vec![Cut::Between(vec![vec![leader], others])]));
+        let at = last - world.started();
+        settings.planned_faults = vec![PlannedFault { action, at, lasts: None }];
+        settings.time_limit = at + FAILOVER_MAX;
+        let failover = |world: &World| {
+            let began = world.faults().first()?.from;
+            served(world, began, Some(leader)).min().map(|at| at - began).filter(|&wait| wait < FAILOVER_MAX)
+        };
+        Ok(Self { start, failover: failover(&run(settings, &|world| failover(world).is_some())?) })
+    }
+
+    pub(crate) fn time_scale(self) -> TimeScale {
+        let wait = self.start.max(self.failover.unwrap_or_default());
+        if wait < LONG_WAIT {
+            return TimeScale::default();
+        }
+        let rounded = (wait + USUAL_WAIT / 2).as_micros() / USUAL_WAIT.as_micros();
+        TimeScale(u32::try_from(rounded).unwrap_or(u32::MAX).min(TimeScale::MAX))
+    }
+}
+
+/// Returns when the writes ended that began from a time on, and that a node has served. A read may need no leader.
+fn served(world: &World, from: Instant, except: Option<usize>) -> impl Iterator<Item = Instant> {
+    let workload = world.workload();
+    let writes = world.history().iter().filter(move |invocation| {
+        let kind = invocation.operation.f;
+        !invocation.is_final
+            && workload.counts(kind)
+            && !workload.is_idempotent(kind)
+            && !only_reads(&invocation.operation)
+    });
+    writes
+        .filter(move |write| write.interval.invoked >= from && Some(write.node) != except && is_served(write))
+        .map(|write| write.interval.completed)
+}
+
+/// Whether an operation is a poll, or a transaction without a write.
+fn only_reads(operation: &Operation) -> bool {
+    let is_read = |step: &Data| step.item(0).is_some_and(|kind| kind.as_text() == Some("r"));
+    operation.f == "poll" || (operation.f == "txn" && operation.value.items().all(|step| is_read(&step)))
+}
+
+/// Returns the node that sent most messages to other nodes between two times, if a node sent one.
+fn busiest(world: &World, from: Instant, to: Instant) -> Option<usize> {
+    let mut counts = BTreeMap::<usize, usize>::new();
+    for entry in world.journal().entries().iter().filter(|entry| (from..=to).contains(&entry.sent)) {
+        if let (Some(node), Some(_)) = (entry.src.node(), entry.dest.node()) {
+            *counts.entry(node).or_default() += 1;
+        }
+    }
+    counts.into_iter().max_by_key(|&(_, count)| count).map(|(node, _)| node)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_wait_stretches_a_search() {
+        for (start, failover, scale) in
+            [(0, None, 1), (1_249, Some(900), 1), (10, Some(1_250), 3), (2_600, None, 5)]
+        {
+            let waits =
+                Waits { start: Duration::from_millis(start), failover: failover.map(Duration::from_millis) };
+            assert_eq!(waits.time_scale(), TimeScale(scale), "{waits:?}");
+        }
+    }
+}
