@@ -10,6 +10,7 @@ use crate::workbench::explore::Drawn;
 use crate::workbench::explore::search::{Runner, Seeds, Waits, short_failure};
 use crate::workbench::interrupt;
 use crate::workbench::text::format::counted;
+use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::plan::Plan;
 
 /// Fits the seeds to the nodes, and prints what has changed. Returns whether a short test replaces the last failure.
@@ -54,7 +55,9 @@ fn measure(runner: &Runner<'_>, seeds: &mut Seeds) -> io::Result<Option<String>>
     let swarm = &seeds.swarm;
     let Drawn { time_limit, pace, .. } = swarm.drawn;
     let draws_times = time_limit || (pace && !swarm.fixed.faults.is_empty());
-    if !(draws_times && runner.driver().is_virtual() && swarm.workload.may_need_a_leader()) {
+    // The writes of a user's workload are unknown.
+    let has_leader = workload::by_name(swarm.workload.name()).is_some_and(Workload::may_need_a_leader);
+    if !(draws_times && has_leader && runner.driver().is_virtual()) {
         return Ok(None);
     }
 

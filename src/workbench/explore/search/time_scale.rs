@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use fastrand::Rng;
+
 use super::data_folder::short_test;
 use super::runner::Runner;
 use crate::time::{Duration, Instant};
@@ -11,6 +13,8 @@ use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::Swarm;
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
+use crate::workbench::workload::{GeneratorContext, Workload};
+use crate::workbench::world::plan::{Plan, PlannedOperation};
 use crate::workbench::world::{World, is_served};
 
 /// The wait for which the times of a search are chosen: an election with timeouts of 0.4 to 0.8 s.
@@ -26,11 +30,14 @@ const FAILOVER_MAX: Duration = Duration::from_secs(10);
 /// The smallest cluster that has a majority without one node.
 const NODES: usize = 3;
 
-/// Operations per second.
-const RATE: u32 = 20;
+/// Time between two writes.
+const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Maximum clients: enough for a timeout as long as [`START_MAX`].
-const CLIENTS_MAX: usize = 400;
+/// Enough clients that one is free for each write, with a timeout of 5 s.
+const CLIENTS: usize = 60;
+
+/// Number of generated operations from which the writes are taken.
+const GENERATED: usize = 1_500;
 
 /// Number of served writes whose messages show the busiest node.
 const WRITES: usize = 10;
@@ -51,15 +58,11 @@ impl Waits {
         if swarm.drawn.nodes {
             settings.nodes = NODES;
         }
-        // With fewer clients, all could wait for their timeouts when the nodes are ready.
-        let clients = (swarm.workload.patience(&settings) * RATE).as_micros() / 1_000_000;
-        settings.workers = usize::try_from(clients)
-            .unwrap_or_default()
-            .clamp(1, CLIENTS_MAX)
-            .next_multiple_of(settings.nodes);
-        settings.rate = Some(RATE.into());
+        settings.workers = CLIENTS.next_multiple_of(settings.nodes);
+        let operations = writes(swarm.workload, &settings);
         let run = |settings: Settings, is_done: &dyn Fn(&World) -> bool| {
-            let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
+            let plan = Plan { workload: swarm.workload, settings, operations: Some(operations.clone()) };
+            let mut world = World::of_plan(plan).map_err(io::Error::other)?;
             runner.run_until(&mut world, is_done).map(|()| world)
         };
 
@@ -94,25 +97,34 @@ impl Waits {
     }
 }
 
-/// Returns when the writes ended that began from a time on, and that a node has served. A read may need no leader.
-fn served(world: &World, from: Instant, except: Option<usize>) -> impl Iterator<Item = Instant> {
-    let workload = world.workload();
-    let writes = world.history().iter().filter(move |invocation| {
-        let kind = invocation.operation.f;
-        !invocation.is_final
-            && workload.counts(kind)
-            && !workload.is_idempotent(kind)
-            && !only_reads(&invocation.operation)
+/// Returns writes at equal intervals, for the clients in turn. A read may need no leader.
+fn writes(workload: &dyn Workload, settings: &Settings) -> Vec<PlannedOperation> {
+    let (mut generator, mut rng) = (workload.generator(settings), Rng::with_seed(0));
+    let workers = || (0..settings.workers).cycle();
+    let generated = workers().take(GENERATED).map(|process| {
+        generator.next(process, &mut GeneratorContext { rng: &mut rng, now: Instant::START, process })
     });
-    writes
-        .filter(move |write| write.interval.invoked >= from && Some(write.node) != except && is_served(write))
-        .map(|write| write.interval.completed)
+    let planned = generated.filter(is_write).zip(workers()).zip(0..);
+    planned
+        .map(|((operation, worker), index)| PlannedOperation { at: INTERVAL * index, worker, operation })
+        .collect()
 }
 
-/// Whether an operation is a poll, or a transaction without a write.
-fn only_reads(operation: &Operation) -> bool {
+fn is_write(operation: &Operation) -> bool {
     let is_read = |step: &Data| step.item(0).is_some_and(|kind| kind.as_text() == Some("r"));
-    operation.f == "poll" || (operation.f == "txn" && operation.value.items().all(|step| is_read(&step)))
+    match operation.f {
+        "txn" => !operation.value.items().all(|step| is_read(&step)),
+        kind => matches!(kind, "write" | "send"),
+    }
+}
+
+/// Returns when the writes ended that began from a time on, and that a node has served.
+fn served(world: &World, from: Instant, except: Option<usize>) -> impl Iterator<Item = Instant> {
+    let writes =
+        world.history().iter().filter(move |write| !write.is_final && write.interval.invoked >= from);
+    writes
+        .filter(move |write| Some(write.node) != except && is_served(write))
+        .map(|write| write.interval.completed)
 }
 
 /// Returns the node that sent most messages to other nodes between two times, if a node sent one.

@@ -67,16 +67,22 @@ fn latest_operations(root: &Path) -> usize {
 fn a_search_measures_the_start_and_the_failover_of_its_nodes() {
     let Some(root) = with_node("scale") else { return };
     let scale = |words: &str| {
-        seeds(&root, &format!("-w lin-kv --nemesis none --seeds 2 {words}"))[0]["settings"]["time_scale"]
-            .clone()
+        let seeds = seeds(&root, &format!("-w lin-kv --nemesis none --seeds 2 {words}"));
+        seeds[0]["settings"]["time_scale"].as_u64().unwrap()
     };
-    assert_eq!(scale("-- fast"), 1);
-    assert_eq!([scale("-- slow-start"), scale("--shard 2/2 -- slow-start")], [6, 6]);
-    assert_eq!(scale("-- slow-failover"), 8);
-    assert_eq!(scale("--time-scale 9 -- slow-start"), 9);
-    // This node responds to polls at once, and its clients wait 5 s for the response to a send.
-    assert_eq!(scale("-w kafka --node-count 1 -- fast"), 1);
-    assert!((6..=7).contains(&scale("-w kafka --node-count 1 -- slow-start").as_u64().unwrap()));
+    // The kafka node responds to polls at once, and its clients wait 5 s for the response to a send.
+    for (words, expected) in [
+        ("-- fast", 1..=1),
+        ("-- slow-start", 6..=6),
+        ("-- slow-failover", 8..=8),
+        ("--time-scale 20 -- slow-start", 20..=20),
+        ("-w kafka --node-count 1 -- fast", 1..=1),
+        ("-w kafka --node-count 1 -- slow-start", 6..=6),
+    ] {
+        let found = scale(words);
+        assert!(expected.contains(&found), "{words}: {found}");
+    }
+    assert_eq!(scale("--shard 2/2 -- slow-start"), scale("--seed 7 -- slow-start"));
 }
 
 #[test]
