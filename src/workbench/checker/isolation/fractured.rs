@@ -22,7 +22,7 @@ struct Omission {
     instead: u32,
 }
 
-/// Records the fractured reads.
+/// Records one fractured read of each transaction that has one.
 pub(super) fn note(versions: &Versions<'_>, notes: &mut Notes) {
     let history = versions.history;
     let omissions: Vec<_> =
@@ -42,10 +42,11 @@ pub(super) fn note(versions: &Versions<'_>, notes: &mut Notes) {
         .flat_map(|(index, cycle)| cycle.iter().map(move |&member| (member, index)))
         .collect();
 
+    let mut readers = BTreeSet::new();
     for omission in &omissions {
         let is_contradicted =
             |later| cycle_of.get(&later).is_some_and(|cycle| cycle_of.get(&omission.writer) == Some(cycle));
-        if later(omission).is_none_or(is_contradicted) {
+        if later(omission).is_none_or(is_contradicted) && readers.insert(omission.reader) {
             let witnesses = || members(history, [omission.reader, omission.writer]);
             notes.note_witnessed(Anomaly::FracturedRead, witnesses, || {
                 describe(versions, omission, later(omission).is_some())
@@ -90,9 +91,7 @@ fn describe(versions: &Versions<'_>, omission: &Omission, needs_other_reads: boo
     let [seen, unseen, instead] = [seen, unseen, instead].map(|version| versions.value(version));
     let verb = versions.history.write_verb();
     let end = if needs_other_reads {
-        format!(
-            "read {instead} from key {unseen_key}, and other operations show that {instead} is older than {unseen}"
-        )
+        format!("read {instead} from key {unseen_key}, and no order of the writes explains all reads")
     } else {
         format!("missed {unseen}")
     };
@@ -130,6 +129,17 @@ mod tests {
                 list_append::check(&mut Transactions::over_lists().with(history), &[Model::ReadAtomic]);
             assert_eq!(results.verdict, Verdict::Invalid, "{history:?}");
         }
+    }
+
+    #[test]
+    fn a_mix_of_two_writers_is_one_fractured_read_and_claims_no_order_and_no_other_model() {
+        let transactions =
+            &mut Transactions::over_registers().with(&["w 8 1, w 9 1", "w 8 2, w 9 2", "r 8 2, r 9 1"]);
+        let results =
+            rw_register::check(transactions, &[Model::ReadAtomic], rw_register::Assumptions::default());
+        let text = results.explain().join("\n");
+        assert_eq!(text.matches("no order of the writes explains all reads").count(), 1, "{text}");
+        assert!(!text.contains("can satisfy"), "{text}");
     }
 
     #[test]

@@ -238,6 +238,10 @@ impl IsolationResults {
         let requested = list(self.models.iter().filter(|&&model| self.violates(model)));
         let weakest = list(self.refuted.not.iter().map(|model| format!("not {model}")));
         let mut sentence = format!("violates {requested}: the history is {weakest}");
+        // The search for a fractured read skips the cycles that would refute stronger models.
+        if self.forbidden().any(|finding| finding.anomaly == Anomaly::FracturedRead) {
+            return Some(sentence);
+        }
         let left: Vec<_> = Model::all().filter(|&model| !self.violates(model)).collect();
         let is_strongest =
             |model: &&Model| !left.iter().any(|other| other.implies(**model) && !model.implies(*other));
