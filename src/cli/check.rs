@@ -1,15 +1,16 @@
 //! `messenger check`: checks a recorded history.
 
 use std::fmt::Write as _;
-use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::{fs, io};
 
 use clap::Args;
 
 use crate::args::whole_number;
 use crate::cli::job::options::{Named, workloads};
+use crate::cli::job::result_files::save_copy;
 use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_lines, full_lines, meaning};
@@ -21,6 +22,7 @@ use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report;
+use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
@@ -143,6 +145,13 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
+        // Each page and each result of this command has such a text.
+        for (name, mark) in [("index.html", "Tested: "), (RESULTS, r#""explanations":"#)] {
+            let path = folder.join(name);
+            if fs::read(&path).is_ok_and(|text| !String::from_utf8_lossy(&text).contains(mark)) {
+                save_copy("--report", &path)?;
+            }
+        }
         let title = args.file.display().to_string();
         report::write_recorded(folder, &title, args.workload.0, &worst.history, worst.judgement, &names)?;
     }

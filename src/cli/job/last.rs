@@ -1,7 +1,7 @@
 //! `--last`: the job of the newest test that did not pass.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{env, io};
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags, values_of};
@@ -10,10 +10,8 @@ use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::cli::store::SUBMISSIONS;
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
 use crate::workbench::report::outcome::{Outcome, Status};
-use crate::workbench::report::runs::GRADES_PAGE;
 use crate::workbench::text::format::with_path;
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
@@ -88,17 +86,13 @@ pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result
     )))
 }
 
-/// Refuses the program of a project in place of a submission's, which usually has the same name.
+/// Refuses another program in place of a submission's, which usually has the same name.
 fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
-    let is_of_project = line.flags.has("--bin") && values_of("--bin", &line.typed).is_empty();
-    let store = store.canonicalize().unwrap_or_default();
-    let (Some(name), Some(submissions)) = (store.file_name(), store.parent()) else { return Ok(()) };
-    let is_graded = submissions.ends_with(SUBMISSIONS) && submissions.with_file_name(GRADES_PAGE).exists();
-    if is_of_project && is_graded && !env::current_dir()?.ends_with(name) {
+    if let Some(name) = origin::other_submission(store).filter(|_| values_of("--bin", &line.typed).is_empty())
+    {
         return Err(invalid(format!(
-            "--bin is missing: this is the store of the submission {}, but the project has another program; pass \
-             --bin in the folder of the submission",
-            name.display()
+            "--bin is missing: this is the store of the submission {name}; pass --bin in the folder of the \
+             submission"
         )));
     }
     Ok(())

@@ -11,7 +11,7 @@ pub(super) mod own_node;
 pub(super) mod plans;
 pub(super) mod program;
 pub(super) mod project;
-mod result_files;
+pub(super) mod result_files;
 pub(super) mod search;
 pub(super) mod search_args;
 pub(super) mod selection;

@@ -1,8 +1,8 @@
 //! The report of a plan. Its nodes are only named: a file never selects the program to start.
 
 use std::ffi::OsStr;
-use std::io;
 use std::path::Path;
+use std::{env, io};
 
 use super::command_line::CommandLine;
 use super::flags::Flags;
@@ -12,7 +12,9 @@ use super::program::Program;
 use super::test_args::TestArgs;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::SUBMISSIONS;
 use crate::workbench::report::outcome::{Outcome, Status, Subject};
+use crate::workbench::report::runs::GRADES_PAGE;
 use crate::workbench::verdict::lead::CUT_PLAN;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
@@ -47,6 +49,12 @@ pub(super) fn check(
         )));
     }
 
+    if let Some(name) = &origin.submission {
+        print_note(&format_args!(
+            "this is a test of the submission {name}, but the nodes do not run in its folder: check that {} is its program",
+            program.name()
+        ));
+    }
     if (is_last || !is_selected) && *nodes != program.name() {
         if is_last && is_default {
             return Err(invalid(format!(
@@ -67,6 +75,8 @@ pub(in crate::cli) struct Origin {
     pub(super) subject: Subject,
     /// Whether a reduction has left operations in the plan.
     is_small_test: bool,
+    /// See [`other_submission`].
+    submission: Option<String>,
 }
 
 impl Origin {
@@ -74,7 +84,7 @@ impl Origin {
     pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
         let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
         let is_small_test = outcome.reduced && has_operations(folder);
-        Self { outcome, subject, is_small_test }
+        Self { outcome, subject, is_small_test, submission: other_submission(folder) }
     }
 
     /// Returns `None` if the plan is not part of a complete report.
@@ -134,6 +144,15 @@ impl Origin {
         }
         format!("{} {subcommand} {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
+}
+
+/// Returns the name of the graded submission whose store has this path, unless the current folder has that name.
+pub(super) fn other_submission(path: &Path) -> Option<String> {
+    let is_graded =
+        |folder: &Path| folder.ends_with(SUBMISSIONS) && folder.with_file_name(GRADES_PAGE).exists();
+    let path = path.canonicalize().ok()?;
+    let name = path.ancestors().find(|store| store.parent().is_some_and(is_graded))?.file_name()?;
+    (!env::current_dir().ok()?.ends_with(name)).then(|| name.to_string_lossy().into_owned())
 }
 
 /// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.

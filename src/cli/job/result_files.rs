@@ -15,16 +15,32 @@ use crate::workbench::text::format::with_path;
 struct Kind {
     flag: &'static str,
     extension: &'static str,
-    /// A text in the first [`START_BYTES`] of a file that this flag has written.
-    mark: &'static str,
+    /// Whether a text is the start of a file that this flag has written.
+    is_start: fn(&str) -> bool,
 }
 
-const JUNIT: Kind = Kind { flag: "--junit", extension: "xml", mark: r#"<testsuites name="messenger""# };
-const SUMMARY: Kind =
-    Kind { flag: "--summary", extension: "json", mark: "\"version\": 1,\n  \"search\": \"" };
-const CSV: Kind = Kind { flag: "--csv", extension: "csv", mark: "submission,points" };
+const JUNIT: Kind = Kind {
+    flag: "--junit",
+    extension: "xml",
+    is_start: |text| text.contains(r#"<testsuites name="messenger""#),
+};
+const SUMMARY: Kind = Kind {
+    flag: "--summary",
+    extension: "json",
+    is_start: |text| text.starts_with("{\n  \"version\": 1,\n  \"search\": \""),
+};
+const CSV: Kind = Kind {
+    flag: "--csv",
+    extension: "csv",
+    is_start: |text| {
+        text.lines()
+            .next()
+            .is_some_and(|header| header.contains("submission,points,") && header.ends_with(",errors"))
+    },
+};
 
-const START_BYTES: u64 = 100;
+/// Enough for the header of a CSV file with hundreds of tasks.
+const START_BYTES: u64 = 16 << 10;
 
 /// Maximum copies of the files that have had one name.
 const COPIES_MAX: usize = 100;
@@ -35,7 +51,7 @@ impl Kind {
     fn is_in(&self, path: &Path) -> bool {
         let mut start = Vec::new();
         let _ = File::open(path).and_then(|file| file.take(START_BYTES).read_to_end(&mut start));
-        String::from_utf8_lossy(&start).contains(self.mark)
+        (self.is_start)(&String::from_utf8_lossy(&start))
     }
 }
 
@@ -61,23 +77,35 @@ pub(super) fn revoke_success(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::R
 /// Saves a copy of each file that has other content than results. Refuses the plan, and a file that can be a program.
 pub(super) fn protect(flags: &Flags) -> io::Result<()> {
     let plan = flags.value("--plan").and_then(|plan| plan_file(Path::new(plan)).canonicalize().ok());
+    let mut paths = Vec::new();
     for kind @ Kind { flag, extension, .. } in [JUNIT, SUMMARY, CSV] {
-        let Some(path) =
-            flags.value(flag).map(Path::new).filter(|path| has_content(path) && !kind.is_in(path))
-        else {
-            continue;
-        };
-        let problem = format!("{flag} {}: the file exists, and {flag} has not written it", path.display());
-        let has_extension = path.extension().is_some_and(|found| found.eq_ignore_ascii_case(extension));
-        if !has_extension || path.canonicalize().ok() == plan {
-            return Err(invalid(format!("{problem}; expected a new file")));
+        let Some(path) = flags.value(flag).map(Path::new) else { continue };
+        if paths.contains(&path) && !path.starts_with("/dev") {
+            return Err(invalid(format!("{flag} {}: another flag names this file too", path.display())));
         }
+        paths.push(path);
 
-        let copy =
-            back_up(path).map_err(|error| invalid(format!("{problem}; cannot save a copy: {error}")))?;
-        print_note(&format_args!("{problem}; its content is saved in {}", copy.display()));
+        if has_content(path) && !kind.is_in(path) {
+            let has_extension = path.extension().is_some_and(|found| found.eq_ignore_ascii_case(extension));
+            if !has_extension || path.canonicalize().ok() == plan {
+                return Err(invalid(format!("{}; expected a new file", describe_foreign(flag, path))));
+            }
+            save_copy(flag, path)?;
+        }
     }
     Ok(())
+}
+
+/// Saves a copy of a file that a flag has not written, and will replace.
+pub(in crate::cli) fn save_copy(flag: &str, path: &Path) -> io::Result<()> {
+    let problem = describe_foreign(flag, path);
+    let copy = back_up(path).map_err(|error| invalid(format!("{problem}; cannot save a copy: {error}")))?;
+    print_note(&format_args!("{problem}; its content is saved in {}", copy.display()));
+    Ok(())
+}
+
+fn describe_foreign(flag: &str, path: &Path) -> String {
+    format!("{flag} {}: the file exists, and {flag} has not written it", path.display())
 }
 
 /// Copies a file to the first free name of the form `FILE.~1~`, unless an earlier copy has the same content.

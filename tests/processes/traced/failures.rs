@@ -137,7 +137,11 @@ fn a_file_of_another_program_is_saved_before_results_replace_it() {
             "pom.xml",
             ["<project/>", "<testsuites name=\"pytest\"/>"],
         ),
-        ("grade gossip-glomers --task 1 --sim --csv", "roster.csv", ["name,id", "name"]),
+        (
+            "grade gossip-glomers --task 1 --sim --csv",
+            "roster.csv",
+            ["name,id", "submission,points,maximum,errors,comment"],
+        ),
     ] {
         let copy = |number: usize| fs::read_to_string(root.join(format!("{name}.~{number}~"))).ok();
         for text in texts {
@@ -148,6 +152,19 @@ fn a_file_of_another_program_is_saved_before_results_replace_it() {
         run_in(&root, &format!("{words} {name}"), 0);
         assert_eq!([1, 2, 3].map(copy), [Some(texts[0].to_owned()), Some(texts[1].to_owned()), None]);
     }
+}
+
+#[test]
+fn the_report_of_a_check_saves_foreign_files_and_two_flags_share_no_file() {
+    let root = folder("check-copies");
+    run_in(&root, "test -w echo --sim --time-limit 1", 0);
+    fs::write(root.join("index.html"), "mine").unwrap();
+    fs::copy(root.join("store/latest/history.jsonl"), root.join("results.json")).unwrap();
+    run_in(&root, "check -w echo results.json --report .", 0);
+    assert!(!run_in(&root, "check -w echo results.json.~1~ --report .", 0).contains("is saved"));
+    assert_eq!(fs::read_to_string(root.join("index.html.~1~")).unwrap(), "mine");
+
+    assert_has(&run_in(&root, "explore -w echo --summary both --junit both", 254), "names this file too");
 }
 
 #[test]
@@ -169,6 +186,8 @@ fn a_plan_without_operations_verifies_no_node() {
     assert_has(&output, "\nnot verified: ");
     assert!(!output.contains("Everything looks good"), "{output}");
 
+    assert_has(&run_in(&root, &format!("{TEST} --rate 0 -- wrong"), 0), "\nnot verified: ");
+
     fs::create_dir(root.join("saved")).unwrap();
     fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
     assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "not verified: 1 without");
@@ -186,7 +205,10 @@ fn last_of_a_submission_does_not_test_the_project_above() {
     let last = "test --last --store ../../store/submissions/ada";
     assert_has(&run_in(&student, last, 254), "--bin is missing");
     assert_has(&run_in(&root, "test --last --store store/submissions/ada", 254), "--bin is missing");
-    run_in(&student, &format!("{last} --bin ./node.py"), 1);
+    assert!(!run_in(&student, &format!("{last} --bin ./node.py"), 1).contains("its folder"));
+
+    assert_has(&run_in(&root, "test --sim --plan store/submissions/ada/latest", 0), "of the submission ada");
+    assert_has(&run_in(&student, "test --sim --task 1", 0), "to test the one in this folder");
 }
 
 #[test]

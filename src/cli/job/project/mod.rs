@@ -8,8 +8,8 @@ mod keys;
 mod place;
 
 use std::ffi::OsString;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{env, io, slice};
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
@@ -68,6 +68,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     command.build();
     // The caller reports an error in the typed words.
     let Some(mut given) = Given::parse(&command, typed).filter(Given::needs_file) else { return unchanged() };
+    let typed_in = env::current_dir().unwrap_or_default();
     if let Some(folder) = &folder {
         if selects_program(&given.flags)
             || !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())?
@@ -84,9 +85,28 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
         announce(&file, &entries, &Flags::of(&command, &matches), given.flag("bin").is_some())?;
     }
+    if let Some(folder) = &folder {
+        note_namesake(&entries, &typed_in, folder);
+    }
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
     Ok((words, Project { folder, build, sim }))
+}
+
+/// Notes a file in the user's folder that has the name of the project's program, because the output would seem to name it.
+fn note_namesake(entries: &[Entry], typed_in: &Path, folder: &Path) {
+    let program = entries.iter().filter(|entry| matches!(&*entry.key, "bin" | "args"));
+    let mut words = program.flat_map(|entry| match &entry.value {
+        Value::Text(word) => slice::from_ref(word),
+        Value::List(words) => words,
+        Value::Switch(_) => &[],
+    });
+    if let Some(name) = words.find(|word| Path::new(word).is_relative() && typed_in.join(word).is_file()) {
+        print_note(&format_args!(
+            "{name} is the file in {}: to test the one in this folder, pass --bin",
+            folder.display()
+        ));
+    }
 }
 
 /// Whether a command with these flags would read a project file in this folder.
