@@ -1,7 +1,7 @@
 //! `messenger check`: checks a recorded history.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::{fs, io};
@@ -145,17 +145,25 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
-        // Each page and each result of this command has such a text.
-        for (name, mark) in [("index.html", "Tested: "), (RESULTS, r#""explanations":"#)] {
-            let path = folder.join(name);
-            if fs::read(&path).is_ok_and(|text| !String::from_utf8_lossy(&text).contains(mark)) {
-                save_copy("--report", &path)?;
-            }
-        }
+        save_foreign_files(folder)?;
         let title = args.file.display().to_string();
         report::write_recorded(folder, &title, args.workload.0, &worst.history, worst.judgement, &names)?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
+}
+
+/// Saves a copy of each file that the report will replace, unless an earlier check has written it.
+fn save_foreign_files(folder: &Path) -> io::Result<()> {
+    let [results, page] = [RESULTS, "index.html"].map(|name| folder.join(name));
+    let has = |path: &Path, mark: &str| fs::read_to_string(path).is_ok_and(|text| text.contains(mark));
+    // The results of a test lack this field.
+    let has_own_results = has(&results, "\n  \"not\": ");
+    let has_own_page = has_own_results && has(&page, r#"<p class="note">Tested: "#);
+    let files = [(results, has_own_results), (page, has_own_page)];
+    files
+        .iter()
+        .filter(|(path, is_own)| !is_own && path.is_file())
+        .try_for_each(|(path, _)| save_copy("--report", path))
 }
 
 fn settings(args: &CheckArgs) -> io::Result<Settings> {

@@ -146,7 +146,9 @@ impl Origin {
     }
 }
 
-/// Returns the name of the graded submission whose store has this path, unless the current folder has that name.
+/// Returns the name of the graded submission whose store has this path.
+///
+/// Returns `None` if the current folder has that name.
 pub(super) fn other_submission(path: &Path) -> Option<String> {
     let is_graded =
         |folder: &Path| folder.ends_with(SUBMISSIONS) && folder.with_file_name(GRADES_PAGE).exists();

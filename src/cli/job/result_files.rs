@@ -22,7 +22,7 @@ struct Kind {
 const JUNIT: Kind = Kind {
     flag: "--junit",
     extension: "xml",
-    is_start: |text| text.contains(r#"<testsuites name="messenger""#),
+    is_start: |text| text.lines().take(2).any(|line| line.starts_with(r#"<testsuites name="messenger""#)),
 };
 const SUMMARY: Kind = Kind {
     flag: "--summary",
@@ -33,9 +33,10 @@ const CSV: Kind = Kind {
     flag: "--csv",
     extension: "csv",
     is_start: |text| {
-        text.lines()
-            .next()
-            .is_some_and(|header| header.contains("submission,points,") && header.ends_with(",errors"))
+        text.lines().next().is_some_and(|header| {
+            header.trim_start_matches('\u{feff}').starts_with("submission,points,maximum,")
+                && header.ends_with(",errors")
+        })
     },
 };
 
@@ -81,7 +82,10 @@ pub(super) fn protect(flags: &Flags) -> io::Result<()> {
     for kind @ Kind { flag, extension, .. } in [JUNIT, SUMMARY, CSV] {
         let Some(path) = flags.value(flag).map(Path::new) else { continue };
         if paths.contains(&path) && !path.starts_with("/dev") {
-            return Err(invalid(format!("{flag} {}: another flag names this file too", path.display())));
+            return Err(invalid(format!(
+                "{flag} {}: another flag names this file too; expected different files",
+                path.display()
+            )));
         }
         paths.push(path);
 

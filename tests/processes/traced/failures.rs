@@ -164,6 +164,13 @@ fn the_report_of_a_check_saves_foreign_files_and_two_flags_share_no_file() {
     assert!(!run_in(&root, "check -w echo results.json.~1~ --report .", 0).contains("is saved"));
     assert_eq!(fs::read_to_string(root.join("index.html.~1~")).unwrap(), "mine");
 
+    run_in(&root, "check -w echo store/latest/history.jsonl --report store/latest", 0);
+    assert!(
+        ["index.html.~1~", "results.json.~1~"]
+            .iter()
+            .all(|name| root.join("store/latest").join(name).exists())
+    );
+
     assert_has(&run_in(&root, "explore -w echo --summary both --junit both", 254), "names this file too");
 }
 

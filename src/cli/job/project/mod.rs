@@ -93,7 +93,9 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     Ok((words, Project { folder, build, sim }))
 }
 
-/// Notes a file in the user's folder that has the name of the project's program, because the output would seem to name it.
+/// Prints a note if the user's folder has a file with the name of the project's program.
+///
+/// The other lines of the output would seem to name that file.
 fn note_namesake(entries: &[Entry], typed_in: &Path, folder: &Path) {
     let program = entries.iter().filter(|entry| matches!(&*entry.key, "bin" | "args"));
     let mut words = program.flat_map(|entry| match &entry.value {
@@ -103,8 +105,8 @@ fn note_namesake(entries: &[Entry], typed_in: &Path, folder: &Path) {
     });
     if let Some(name) = words.find(|word| Path::new(word).is_relative() && typed_in.join(word).is_file()) {
         print_note(&format_args!(
-            "{name} is the file in {}: to test the one in this folder, pass --bin",
-            folder.display()
+            "testing {}: to test the one in this folder, pass --bin",
+            folder.join(name.trim_start_matches("./")).display()
         ));
     }
 }
