@@ -43,8 +43,8 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 const CUT_PLAN: &str =
     "no seed failed, but that shows nothing: --plan has only the first part of a test that ended early";
 
-const ONLY_IN_REAL_TIME: &str = "the last failure was in real time, and did not occur in virtual time: pass --real-time, \
-     or run `test --last`";
+const ONLY_IN_REAL_TIME: &str = "the last failure was in real time, and did not occur in virtual time: run `test --last`, \
+     or pass --real-time with --bin";
 
 const SHORT_TEST_PASSED: &str = "the short test did not fail again: run `test --last` for the long one";
 

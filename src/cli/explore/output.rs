@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -55,6 +56,8 @@ pub(super) struct Output<'a> {
     summary: &'a SummaryFile<'a>,
     /// The failure of `--last`.
     pub(super) last: Option<&'a Origin>,
+    /// Whether its test has failed in another way, as after a typo. Its reports then do not replace that failure.
+    has_other_failure: AtomicBool,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,
     /// When the file of `--summary` was last written.
@@ -79,6 +82,7 @@ impl<'a> Output<'a> {
         Ok(Self {
             args: &search.args,
             last: search.last.as_ref(),
+            has_other_failure: AtomicBool::default(),
             line,
             program,
             subject,
@@ -121,11 +125,12 @@ impl<'a> Output<'a> {
         run.copy_logs(&folder.join("node-logs"))?;
         let mut outcome = Outcome::of(&report);
         outcome.subject = Some(self.program.record());
-        // A typo in the node must not replace the failure that the user works on.
-        outcome.is_repetition = self.last.is_some_and(|last| {
-            outcome.verdict != Status::Invalid
-                || last.finding().is_some_and(|name| outcome.finding.as_deref() != Some(name))
-        });
+        if let (Some(last), Size::Original) = (self.last, size) {
+            let is_other = last.finding().is_some_and(|name| outcome.finding.as_deref() != Some(name));
+            let is_other = is_other || outcome.verdict != Status::Invalid || run.world.history().is_empty();
+            self.has_other_failure.store(is_other, Ordering::Relaxed);
+        }
+        outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
         outcome.reduced = matches!(size, Size::Reduced(_));
         if let Size::Reduced(Some(page)) | Size::Unreduced(Some(page)) = size {
             // The name of the folder stands before that of the page.

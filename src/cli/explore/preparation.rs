@@ -1,4 +1,4 @@
-//! The tests before the first seed: they measure the time scale of the nodes, or shorten the last failure.
+//! The tests before the first seed. They measure the time scale, or shorten the last failure.
 
 use std::io;
 use std::time::Duration;
@@ -32,7 +32,9 @@ pub(super) fn prepare(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seed
     Ok(last.is_some())
 }
 
-/// Replaces a long plan with a short one that has its finding, if half of the time of `--shrink` suffices to find one.
+/// Replaces a long plan with a short one that has its finding.
+///
+/// The search for it takes up to half of the time of `--shrink`.
 fn shorten(
     runner: &Runner<'_>,
     finding: Option<&str>,
@@ -67,7 +69,7 @@ fn measure(runner: &Runner<'_>, seeds: &mut Seeds) -> io::Result<Option<String>>
     let failover = waits.failover.map(|wait| format!(", and {:.1} s after a partition", wait.as_secs_f64()));
     Ok((scale != TimeScale::default()).then(|| {
         format!(
-            "time scale {}: the nodes served a write {:.1} s after init{}; tests and faults are longer by this factor \
+            "time scale {}: the nodes served a write {:.1} s after init{}; drawn times are longer by this factor \
              (--time-scale sets it)",
             scale.0,
             waits.start.as_secs_f64(),

@@ -25,8 +25,7 @@ const BRIEF_LISTED_MAX: usize = 3;
 const NOT_REPEATABLE: &str =
     "two runs of this test differ, so it can pass when it is repeated: see --check-determinism";
 
-const NOT_EXAMINED: &str =
-    "--shrink left no time to check that this test repeats, and that its nodes are not only slow";
+const NOT_EXAMINED: &str = "--shrink left no time to repeat this test, or to run it with a long recovery";
 
 /// Reduces a failed test, writes its report and prints its summary. Updates its kind in `failures`.
 ///

@@ -38,8 +38,9 @@ pub(in crate::cli) struct ExploreArgs {
     #[arg(long, conflicts_with_all = options_in_plan(),
         conflicts_with_all = ["plan", "task", "seeds", "first_seed", "shard", "check_determinism", "time_scale"])]
     pub(super) last: bool,
-    /// Make tests, faults and pauses this many times as long, for nodes with slow timers [default: measured]
-    #[arg(long, value_name = "FACTOR", conflicts_with = "plan", value_parser = whole_number(1..=TimeScale::MAX))]
+    /// Multiply the times that seeds draw by this factor, for nodes with slow timers [default: measured]
+    #[arg(long, value_name = "FACTOR", conflicts_with_all = ["plan", "real_time"],
+        value_parser = whole_number(1..=TimeScale::MAX))]
     pub(in crate::cli) time_scale: Option<u32>,
     /// Save each reduced plan in this folder, and first run its plans that fit this search
     #[arg(long, value_name = "FOLDER")]

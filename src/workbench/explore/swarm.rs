@@ -17,7 +17,7 @@ use crate::workbench::workload::{Workload, properties};
 const PAUSES_AFTER_INIT: [Duration; 3] =
     [Duration::ZERO, Duration::from_micros(500), Settings::PAUSE_AFTER_INIT];
 
-/// One of this many tests has short stalls, apart from those for races between threads. Stalls are slow to run.
+/// One of this many tests has short stalls, which are slow to run. Each test for races between threads has them.
 const STALLS_ONE_IN: u8 = 4;
 
 /// One of this many tests that can have long logs has them. The others find the bugs of several logs.

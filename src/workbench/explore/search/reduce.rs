@@ -30,7 +30,7 @@ const PROGRAM_SEEDS_MAX: u64 = 3;
 /// Maximum runs of the reduced test in real time, until one fails.
 const REAL_TIME_ATTEMPTS: usize = 3;
 
-/// Time after the limit of a reduction in which the smaller test is examined. The run for its report has no limit.
+/// Time for the examination of a smaller test that has failed again, if the reduction has left less.
 const EXAMINATION_MAX: RealDuration = RealDuration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -100,8 +100,10 @@ impl Reducer<'_> {
         let smallest = Box::new(shrunk.plan.clone());
         let attempts = if runner.driver().is_virtual() { 1 } else { REAL_TIME_ATTEMPTS };
         let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan), &|| true));
-        let has_time = &|| self.is_before(self.limits.time.saturating_add(EXAMINATION_MAX));
-        let reduction = match runs.find(|run| fails_with(run, &failure.signature)) {
+        let failed = runs.find(|run| fails_with(run, &failure.signature));
+        let deadline = self.limits.time.max(self.started.elapsed() + EXAMINATION_MAX);
+        let has_time = &|| self.is_before(deadline);
+        let reduction = match failed {
             None => Reduction::NotRepeated,
             Some(run) if run_with_long_recovery(runner, &run, has_time).is_some() => {
                 Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan), &|| true)))

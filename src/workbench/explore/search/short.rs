@@ -14,6 +14,9 @@ const SIZES: [u32; 5] = [50, 100, 200, 400, 800];
 /// A plan with at most this many operations is short enough for a reduction.
 const SHORT_MAX: u32 = 1_000;
 
+/// The findings that a correct node can have in a short test, for example in one that ends during the first election.
+const OF_SHORT_TESTS: [&str; 2] = ["unavailable", "no-success"];
+
 /// Maximum number of short tests.
 const TESTS_MAX: u64 = 200;
 
@@ -26,12 +29,15 @@ pub(crate) fn short_failure(
 ) -> Option<Plan> {
     let operations =
         u32::try_from(long.operations.as_ref()?.len()).ok().filter(|&count| count > SHORT_MAX)?;
+    if finding.is_some_and(|name| OF_SHORT_TESTS.contains(&name)) {
+        return None;
+    }
     let started = Instant::now();
     let has_time = || started.elapsed() < time && !runner.is_stopped();
     let if_failing = |plan: Plan| {
         let run = runner.run_while(plan, &has_time).filter(|run| run.results.verdict == Verdict::Invalid)?;
         let name = run.results.lead(&run.world)?.name;
-        let is_same = finding.is_none_or(|finding| finding == name);
+        let is_same = finding.map_or(!OF_SHORT_TESTS.contains(&name), |finding| finding == name);
         (is_same && run_with_long_recovery(runner, &run, &has_time).is_none()).then(|| Plan::of(&run.world))
     };
 

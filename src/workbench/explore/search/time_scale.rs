@@ -20,7 +20,7 @@ use crate::workbench::world::{World, is_served};
 /// The wait for which the times of a search are chosen: an election with timeouts of 0.4 to 0.8 s.
 const USUAL_WAIT: Duration = Duration::from_millis(500);
 
-/// A shorter wait is an unlucky one of such a cluster, and changes no time.
+/// The shortest wait that stretches a search. Such an election can take almost this long.
 const LONG_WAIT: Duration = Duration::from_millis(1_250);
 
 /// The longest waits that are measured. A cluster without failover takes the whole time of the second one.

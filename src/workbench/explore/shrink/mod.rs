@@ -186,7 +186,7 @@ impl Shrinker<'_> {
         self.keep_each(&nodes, |plan, &node| without_node(plan, node));
     }
 
-    /// Removes one node whose operations another node can run. Only a few nodes are worth a test for each pair.
+    /// Removes one node whose operations another node can run. This takes a test for each pair of nodes.
     fn merge_nodes(&mut self) {
         let nodes = 0..self.plan.settings.nodes;
         if nodes.len() <= MERGED_NODES_MAX {
