@@ -97,7 +97,7 @@ impl<'a> Job<'a> {
 
     /// Whether the plan has only the start of the nodes, probes and final reads.
     pub(in crate::cli) fn has_no_operation(&self) -> bool {
-        self.plan.operations.as_ref().map_or(self.plan.settings.rate == Some(0.0), Vec::is_empty)
+        self.plan.operations.as_ref().is_some_and(Vec::is_empty)
     }
 
     /// Returns the plan of each test.

@@ -33,8 +33,8 @@ use crate::workbench::world::plan::Plan;
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The last line for a valid test without operations. A crash at the start is reduced to such a plan.
-const WITHOUT_OPERATIONS: &str = "not verified: the nodes run, but the test has no operation";
+/// The last line for a valid plan without operations. A crash at the start is reduced to such a plan.
+const WITHOUT_OPERATIONS: &str = "not verified: the nodes run, but the plan has no operation";
 
 /// The tests of one command.
 pub(super) struct Runner<'a> {

@@ -193,8 +193,6 @@ fn a_plan_without_operations_verifies_no_node() {
     assert_has(&output, "\nnot verified: ");
     assert!(!output.contains("Everything looks good"), "{output}");
 
-    assert_has(&run_in(&root, &format!("{TEST} --rate 0 -- wrong"), 0), "\nnot verified: ");
-
     fs::create_dir(root.join("saved")).unwrap();
     fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
     assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "not verified: 1 without");
