@@ -11,11 +11,21 @@ use rustix::fs::getxattr;
 
 use crate::workbench::tracer::arch::EPOLL_DATA_OFFSET;
 
+/// Enough for the first three fields of `stat`, whose name has at most 63 bytes.
+const START_BYTES: usize = 128;
+
+/// Reads the start of a file with one call. `fs::read` needs up to seven, because files of `/proc` have no size.
+fn read_start<'a>(path: &str, buffer: &'a mut [u8]) -> &'a [u8] {
+    let count = File::open(path).and_then(|mut file| file.read(buffer)).unwrap_or(0);
+    &buffer[..count]
+}
+
 /// A thread's state: `R` runs, `S` and `D` wait in the kernel, `t` is stopped by the tracer, `Z` has exited.
 ///
 /// A thread that is gone from `/proc` has the state `X`.
 pub(crate) fn state_letter(tid: Pid) -> u8 {
-    let stat = fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
+    let mut buffer = [0; START_BYTES];
+    let stat = read_start(&format!("/proc/{tid}/stat"), &mut buffer);
     // The line begins with `ID (NAME) STATE`, and the name can contain `)`.
     let name_end = stat.iter().rposition(|&byte| byte == b')');
     name_end.and_then(|end| stat.get(end + 2).copied()).unwrap_or(b'X')
@@ -34,7 +44,8 @@ pub(crate) fn blocked_call(tid: Pid) -> Option<i64> {
 
 /// CPU time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
 pub(crate) fn processor_time(tid: Pid) -> u64 {
-    let stat = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
+    let mut buffer = [0; START_BYTES];
+    let stat = str::from_utf8(read_start(&format!("/proc/{tid}/schedstat"), &mut buffer)).unwrap_or_default();
     stat.split(' ').next().and_then(|time| time.parse().ok()).unwrap_or(0)
 }
 
