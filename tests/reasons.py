@@ -586,7 +586,7 @@ REASONS = [
      r"(?:; \1 was killed at <time>)?; its next read, at <time>, lacks it(; no later message to \1 has this number)?",
      dropped_by_node),
     (r"<name> sent <int> to <node> in the field `<text>` at <time>; <text>"
-     r"(?:(, after the read)|; no later message to \3 has this number(?:, but [\d,]+ others? arrived)?)", undelivered),
+     r"(?:(, after the read)|; no later message to \3 has this number)", undelivered),
     ("no message to <node> has the number <int>, only messages to <text>", sent_elsewhere),
     ("<node> received <int> at <time>, but no message between nodes has this number; messages have its other values, such as <int>",
      unsent),

@@ -103,7 +103,7 @@ fn a_message_that_a_partition_dropped_is_named() {
         &results,
         &[
             "partition n0,n1|n2 (3.000 s to 5.000 s) dropped it; no later message to n",
-            " has this number, but ",
+            " has this number",
             " in the field `message` ",
         ],
     );

@@ -78,7 +78,7 @@ fn a_value_that_one_final_read_lacks_is_lost() {
     assert_result(with_reads("read"), 0, "valid");
 
     let before_other_reads = ["add 3", "final-read nil -> []", "read nil -> []", "read nil -> [3]"];
-    assert_result(in_turn("set", &before_other_reads), 1, "missing from the read of a node at line 3,");
+    assert_result(in_turn("set", &before_other_reads), 1, "missing from the read of a node at line 3;");
 
     let after_a_final_read =
         ["add 1", "final-read nil -> [1]", "add 2", "read nil -> [1]", "read nil -> [1 2]"];

@@ -404,6 +404,32 @@ fn the_next_step_follows_the_cause() {
 }
 
 #[test]
+fn a_repair_or_a_restart_leaves_no_evidence_for_advice() {
+    let test = |node: &str, fault: &str| {
+        let flags = format!("-w broadcast --node-count 2 --time-limit 4 --fault {fault}");
+        Some(Project::new("no-evidence", node)?.test_node(&flags, 1))
+    };
+
+    let with_digests = SENDS_ONCE
+        .replace("ON_GOSSIP", r#"values.append(body["message"])"#)
+        .replace(
+            "def handle(message, body):",
+            "def handle(message, body):\n    if body['type'] == 'digest': return",
+        )
+        .replace(
+            r#"message=body["message"])"#,
+            r#"message=body["message"]); send("n0" if me == "n1" else "n1", type="digest")"#,
+        );
+    let Some(output) = test(&with_digests, "partition,n0|n1,at,1s,for,2s") else { return };
+    assert_in_order(&output, &["why: ", "dropped it", "help: read the events with"]);
+
+    let ignoring = SENDS_ONCE.replace("ON_GOSSIP", "pass");
+    for (fault, has_cause) in [("pause,n1,at,0s,for,1ms", true), ("kill,n1,at,0s,for,1ms", false)] {
+        assert_eq!(test(&ignoring, fault).unwrap().contains("its next read"), has_cause, "{fault}");
+    }
+}
+
+#[test]
 fn a_task_prints_its_hint_only_for_a_missed_limit() {
     let Some(project) = Project::new("hint", REFUSING) else { return };
     assert!(!project.test_node("--task 1", 1).contains("hint: "));

@@ -497,7 +497,7 @@ impl Missing {
         let known = names.time(self.known);
         let read = names.place(self.from);
         let shown = match self.last_shown {
-            Some(read) => format!(", last shown by the read of {}", names.place(read)),
+            Some(read) => format!("; the read of {} has it", names.place(read)),
             None => String::new(),
         };
         format!("lost value {value}: known at {known}, missing from the read of {read}{shown}")

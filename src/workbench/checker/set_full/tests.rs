@@ -170,8 +170,8 @@ fn explanations_name_the_element_and_the_read() {
     assert_eq!(
         report.explain(),
         [
-            "lost value 7: known at 1.500 s, missing from the read of n3 at 2.000 s, last shown by the read of n3 at 1.600 s",
-            "lost value 9: known at 1.700 s, missing from the read of n3 at 2.000 s, last shown by the read of n3 at 1.600 s",
+            "lost value 7: known at 1.500 s, missing from the read of n3 at 2.000 s; the read of n3 at 1.600 s has it",
+            "lost value 9: known at 1.700 s, missing from the read of n3 at 2.000 s; the read of n3 at 1.600 s has it",
             "unexpected value 5: the read of n3 at 1.700 s shows it, but no client added it",
             "unexpected value 9: the read of n3 at 1.700 s shows it, before its add at 3.000 s",
             "note: the read of n3 at 1.700 s has 2 copies of value 8, which is valid",

@@ -12,7 +12,6 @@ use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::relay::body::is_socket_body;
-use crate::workbench::text::format::counted;
 
 /// Maximum other elements that are searched in messages. Each one takes a pass over the journal.
 const OTHERS_MAX: usize = 16;
@@ -65,6 +64,13 @@ impl<'a> Search<'a> {
             all.filter(|&(at, _)| at <= requested).min_by_key(|&(at, _)| (Some(at) <= restart, at))?;
         let (shown, lacking) = self.reads_since(since)?;
         let kill = evidence.last_kill(node, shown.unwrap_or(since), lacking);
+
+        // A node can be right to ignore a message if a restart has changed its position, or that of the sender.
+        let has_restarted = |node| evidence.last_kill(node, Instant::START, since).is_some();
+        let may_be_right = message.is_some_and(|entry| has_restarted(entry.src) || has_restarted(node));
+        if may_be_right && shown.or(kill).is_none() {
+            return None;
+        }
 
         let name = &self.missed.name;
         let [since, shown_at, killed_at, lacking] =
@@ -129,15 +135,9 @@ impl<'a> Search<'a> {
             return None;
         }
 
-        let later = evidence.inputs(node, last.sent, self.read.responded());
-        let end = match later.iter().filter(|(_, input)| !input.src.is_client() && input.id > last.id).count()
-        {
-            _ if arrival(last).is_some() => ", after the read".to_owned(),
-            0 => format!("; no later message to {node} has this number"),
-            count => format!(
-                "; no later message to {node} has this number, but {} arrived",
-                counted(count, "other")
-            ),
+        let end = match arrival(last) {
+            Some(_) => ", after the read".to_owned(),
+            None => format!("; no later message to {node} has this number"),
         };
         let sentence = format!(
             "{} sent {name} to {node} in the field `{}` at {}; {}{end}",

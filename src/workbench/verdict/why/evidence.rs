@@ -145,12 +145,19 @@ impl<'a> Evidence<'a> {
         kills.map(|window| window.from).filter(|at| (from..=to).contains(at)).max()
     }
 
-    /// The remedy for a message that a fault has dropped. A sender that was killed afterwards may have lost its retries.
+    /// The remedy for a message that a fault has dropped.
+    ///
+    /// A sender that was killed afterwards may have lost its retries. Its later requests of another type can be a repair
+    /// that needs no retries, such as an exchange of digests.
     pub(super) fn retry(&self, entry: Option<&Entry>) -> Option<&'static str> {
-        entry.filter(|entry| {
-            entry.is_lost() && self.last_kill(entry.src, entry.sent, Instant::END).is_none()
-        })?;
-        Some("send each value again until the receiver acknowledges it")
+        let lost = entry.filter(|entry| entry.is_lost())?;
+        let kind = calls::header(lost).kind;
+        let later = self.between_servers(lost.sent, Instant::END);
+        let mut on_link =
+            later.filter(|other| (other.src, other.dest) == (lost.src, lost.dest)).map(calls::header);
+        let may_repair = on_link.any(|other| other.in_reply_to.is_none() && other.kind != kind);
+        let was_killed = self.last_kill(lost.src, lost.sent, Instant::END).is_some();
+        (!may_repair && !was_killed).then_some("send each value again until the receiver acknowledges it")
     }
 
     /// The type, sender and time of a message, and [its delivery](Self::describe_delivery).
