@@ -1,16 +1,16 @@
 //! `messenger check`: checks a recorded history.
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::{fs, io};
 
 use clap::Args;
 
 use crate::args::whole_number;
 use crate::cli::job::options::{Named, workloads};
-use crate::cli::job::result_files::save_copy;
+use crate::cli::job::result_files::protect_report;
 use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_lines, full_lines, meaning};
@@ -22,7 +22,6 @@ use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report;
-use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
@@ -145,25 +144,12 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
-        save_foreign_files(folder)?;
         let title = args.file.display().to_string();
-        report::write_recorded(folder, &title, args.workload.0, &worst.history, worst.judgement, &names)?;
+        let Checked { history, judgement, .. } = worst;
+        let protect = |name: &str| protect_report(folder, name);
+        report::write_recorded_with(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
-}
-
-/// Saves a copy of each file that the report will replace, unless an earlier check has written it.
-fn save_foreign_files(folder: &Path) -> io::Result<()> {
-    let [results, page] = [RESULTS, "index.html"].map(|name| folder.join(name));
-    let has = |path: &Path, mark: &str| fs::read_to_string(path).is_ok_and(|text| text.contains(mark));
-    // The results of a test lack this field.
-    let has_own_results = has(&results, "\n  \"not\": ");
-    let has_own_page = has_own_results && has(&page, r#"<p class="note">Tested: "#);
-    let files = [(results, has_own_results), (page, has_own_page)];
-    files
-        .iter()
-        .filter(|(path, is_own)| !is_own && path.is_file())
-        .try_for_each(|(path, _)| save_copy("--report", path))
 }
 
 fn settings(args: &CheckArgs) -> io::Result<Settings> {

@@ -12,7 +12,7 @@ use super::summary::{self, Summary};
 use super::{coverage, lines};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::search::Search;
-use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
+use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::format::{counted, with_path};
@@ -50,6 +50,7 @@ struct Source {
     file: PathBuf,
     /// Why the shard is not complete.
     error: Option<String>,
+    build: Option<String>,
 }
 
 pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
@@ -62,6 +63,14 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
     let merged =
         merged.ok_or_else(|| invalid("no summary found: expected *.json files of `explore --summary`"))?;
+
+    if let Some([one, other]) = merged.different_builds() {
+        print_note(&format_args!(
+            "{} and {} are results of different builds of the program: one of them may be out of date",
+            one.display(),
+            other.display()
+        ));
+    }
 
     let (verdict, conclusion) = merged.conclude();
     if args.json {
@@ -80,7 +89,7 @@ fn summary_files(path: &Path) -> io::Result<Vec<PathBuf>> {
 
     let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut files: Vec<PathBuf> = entries.map_err(with_path(path))?;
-    files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
+    files.retain(|file| file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")));
     files.sort();
     Ok(files)
 }
@@ -98,7 +107,7 @@ impl Merged {
     }
 
     fn add(&mut self, file: PathBuf, summary: Summary, line: &CommandLine<'_>) -> io::Result<()> {
-        let Summary { search, shard, error, findings, .. } = summary;
+        let Summary { search, shard, error, build, findings, .. } = summary;
         if !Search::are_same(&search, &self.search, line) || shard.parts != self.parts {
             return Err(invalid(format!(
                 "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
@@ -114,7 +123,7 @@ impl Merged {
             )));
         }
 
-        self.shards.insert(shard.part, Source { file, error });
+        self.shards.insert(shard.part, Source { file, error, build });
         self.findings.add_shard(findings);
         Ok(())
     }
@@ -128,6 +137,13 @@ impl Merged {
             first => (first == last).then(|| first.to_string()),
         });
         Some(gaps.collect::<Vec<_>>().join(",")).filter(|gaps| !gaps.is_empty())
+    }
+
+    /// Returns two files whose programs differ. Two machines can also build one source differently.
+    fn different_builds(&self) -> Option<[&Path; 2]> {
+        let mut known = self.shards.values().filter(|source| source.build.is_some());
+        let first = known.next()?;
+        known.find(|other| other.build != first.build).map(|other| [&*first.file, &*other.file])
     }
 
     /// Returns the parts that are not complete, each with its reason.
@@ -190,8 +206,10 @@ mod tests {
     #[test]
     fn missing_shards_are_ranges() {
         let missing = |parts, present: &[u64]| {
-            let shards =
-                present.iter().map(|&part| (part, Source { file: PathBuf::new(), error: None })).collect();
+            let shards = present
+                .iter()
+                .map(|&part| (part, Source { file: PathBuf::new(), error: None, build: None }))
+                .collect();
             Merged { search: String::new(), parts, shards, findings: Findings::default() }.missing()
         };
         assert_eq!(missing(2, &[1, 2]), None);

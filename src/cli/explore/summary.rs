@@ -1,7 +1,9 @@
 //! `--summary`: the result of one shard, as a file for `messenger merge`.
 
-use std::path::Path;
-use std::{fs, io};
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -9,6 +11,7 @@ use serde_json::value::RawValue;
 
 use crate::cli::input::read_text;
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::options::JobArgs;
 use crate::cli::job::search::Search;
 use crate::cli::job::search_args::ExploreArgs;
 use crate::cli::print::terminal::invalid;
@@ -30,6 +33,9 @@ pub(super) struct Summary {
     pub(super) shard: Shard,
     /// Why the shard is not complete.
     pub(super) error: Option<String>,
+    /// Tells builds of the program apart. The summaries of earlier versions lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) build: Option<String>,
     #[serde(flatten)]
     pub(super) findings: Findings,
 }
@@ -47,11 +53,14 @@ pub(super) struct SummaryFile<'a> {
     path: Option<&'a Path>,
     search: String,
     shard: Shard,
+    build: Option<String>,
 }
 
 impl<'a> SummaryFile<'a> {
     pub(super) fn new(args: &'a ExploreArgs, line: &CommandLine<'_>) -> Self {
-        Self { path: args.summary.as_deref(), search: Search::common_flags(line), shard: args.shard }
+        let path = args.summary.as_deref();
+        let build = path.and_then(|_| checksum(&program_files(&args.job)));
+        Self { path, search: Search::common_flags(line), shard: args.shard, build }
     }
 
     pub(super) fn write(&self, findings: &Findings, stage: Stage<'_>) -> io::Result<()> {
@@ -62,8 +71,8 @@ impl<'a> SummaryFile<'a> {
             Stage::Complete => None,
         };
 
-        let (search, findings) = (self.search.clone(), findings.clone());
-        let summary = Summary { version: VERSION, search, shard: self.shard, error, findings };
+        let (search, build, findings) = (self.search.clone(), self.build.clone(), findings.clone());
+        let summary = Summary { version: VERSION, search, shard: self.shard, error, build, findings };
         replace_file(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
     }
 
@@ -71,6 +80,27 @@ impl<'a> SummaryFile<'a> {
     pub(super) fn is_replaced(&self) -> bool {
         self.path.is_some_and(|path| fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file()))
     }
+}
+
+/// Returns the program of the nodes, and its arguments that are files, such as a script.
+fn program_files(job: &JobArgs) -> Vec<PathBuf> {
+    let program = job.bin.clone().or_else(|| env::current_exe().ok());
+    let arguments = job.positional.iter().chain(&job.args).map(PathBuf::from);
+    program.into_iter().chain(arguments).filter(|path| path.is_file()).collect()
+}
+
+/// Returns a checksum of the contents of files, if there is a file and all can be read.
+fn checksum(files: &[PathBuf]) -> Option<String> {
+    let mut hasher = crc32fast::Hasher::new();
+    for file in files {
+        let mut reader = BufReader::new(File::open(file).ok()?);
+        while let bytes @ [_, ..] = reader.fill_buf().ok()? {
+            hasher.update(bytes);
+            let count = bytes.len();
+            reader.consume(count);
+        }
+    }
+    (!files.is_empty()).then(|| format!("{:08x}", hasher.finalize()))
 }
 
 pub(super) fn read(path: &Path) -> io::Result<Summary> {

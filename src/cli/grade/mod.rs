@@ -29,7 +29,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::OwnNode;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
-use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print_styled};
+use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::cli::store::{Store, clean};
 use crate::workbench::checker::Verdict;
@@ -58,6 +58,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
+    note_unearned_points(args, &submissions, &tasks);
 
     let stop = Arc::new(Stop::default());
     on_first_signal({
@@ -75,6 +76,9 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
     if let Err(error) = check_signal() {
         print_error(&format_args!("{error} before the grade was complete"));
+        if let Some(file) = args.csv.as_ref().filter(|file| file.is_file()) {
+            print_note(&format_args!("{} is unchanged: it has no points of this grade", file.display()));
+        }
         return Ok(ExitCode::from(NO_VERDICT));
     }
 
@@ -98,6 +102,24 @@ fn check_folder(flag: &str, file: Option<&Path>) -> io::Result<()> {
         return Err(invalid(format!("{flag} {}: expected a file in an existing folder", file.display())));
     }
     Ok(())
+}
+
+/// Prints a note for each way in which a wrong program can get points.
+fn note_unearned_points(args: &GradeArgs, submissions: &[Submission], tasks: &[Checked<'_>]) {
+    if args.submissions.is_some() && !submission::are_named(args, submissions) {
+        print_note(
+            &"--bin and its arguments name no file in a submission's folder: unless that command runs the code in its \
+              working folder, all submissions get the points of one program",
+        );
+    }
+    for Checked { task, .. } in
+        tasks.iter().filter(|checked| checked.test.as_ref().is_some_and(|test| test.is_idle))
+    {
+        print_note(&format_args!(
+            "task {}: its test has no operation, so a wrong node can pass it",
+            task.name
+        ));
+    }
 }
 
 fn heading(args: &GradeArgs, own: OwnNode<'_>, submissions: usize) -> String {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use super::args::GradeArgs;
 use crate::cli::print::terminal::invalid;
@@ -32,6 +32,19 @@ pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission
         Submission { name: name.to_string_lossy().into_owned(), folder: Some(folder), store }
     };
     Ok(folders.into_iter().map(submission).collect())
+}
+
+/// Whether `--bin` or one of its arguments names a file in the folder of a submission.
+pub(super) fn are_named(args: &GradeArgs, submissions: &[Submission]) -> bool {
+    let mut words = args.bin.iter().map(Path::new).chain(args.args.iter().map(Path::new));
+    let folders = || submissions.iter().filter_map(|submission| submission.folder.as_ref());
+    words.any(|word| {
+        let stays_inside =
+            word.components().all(|part| matches!(part, Component::CurDir | Component::Normal(_)));
+        let has_placeholder =
+            ["{name}", "{workload}"].iter().any(|name| word.to_string_lossy().contains(name));
+        stays_inside && (has_placeholder || folders().any(|folder| folder.join(word).exists()))
+    })
 }
 
 /// Returns the sorted subfolders, without hidden ones and without the store.

@@ -26,6 +26,8 @@ pub(super) struct Test {
     pub(super) seeds: Vec<u64>,
     /// Whether `--seeds` leaves out seeds of the task.
     pub(super) is_shortened: bool,
+    /// Whether the test has only the start of the nodes, probes and final reads.
+    pub(super) is_idle: bool,
     /// Maximum real time for one seed.
     pub(super) timeout: Duration,
 }
@@ -45,8 +47,10 @@ impl Test {
             }
         }
 
-        let plan = Job::new(flags.clone(), line)?.plan;
-        let world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
+        let job = Job::new(flags.clone(), line)?;
+        let is_idle =
+            job.has_no_operation() || job.plan.settings.rate == Some(0.0) && job.plan.operations.is_none();
+        let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
 
@@ -78,6 +82,7 @@ impl Test {
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
             is_shortened: count.is_some_and(|count| count < default),
+            is_idle,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }

@@ -54,10 +54,10 @@ pub(in crate::cli) struct JobArgs {
     pub(in crate::cli) plan: Option<PathBuf>,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
-    pub(super) positional: Vec<OsString>,
+    pub(in crate::cli) positional: Vec<OsString>,
     /// Arguments for the nodes
     #[arg(last = true, value_name = "ARGS")]
-    pub(super) args: Vec<OsString>,
+    pub(in crate::cli) args: Vec<OsString>,
 }
 
 impl JobArgs {

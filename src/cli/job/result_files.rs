@@ -1,4 +1,4 @@
-//! The files of `--junit`, `--summary` and `--csv`, before a command has results for them.
+//! The files of `--junit`, `--summary`, `--csv` and `--report`, before a command has results for them.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -9,6 +9,7 @@ use super::plans::plan_file;
 use crate::cli::print::junit;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::replace_file;
+use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::with_path;
 
 /// A kind of file for results.
@@ -100,8 +101,23 @@ pub(super) fn protect(flags: &Flags) -> io::Result<()> {
     Ok(())
 }
 
+/// Saves a copy of a file that `check --report` will replace, unless an earlier check has written it.
+pub(in crate::cli) fn protect_report(folder: &Path, name: &str) -> io::Result<()> {
+    let has =
+        |name: &str, mark: &str| fs::read_to_string(folder.join(name)).is_ok_and(|text| text.contains(mark));
+    // The results of a test lack this field.
+    let is_own = has(RESULTS, "\n  \"not\": ")
+        && match name {
+            RESULTS => true,
+            "index.html" => has(name, r#"<p class="note">Tested: "#),
+            picture => has(picture, r#"font-family="ui-sans-serif, system-ui, sans-serif""#),
+        };
+    let path = folder.join(name);
+    if is_own || !path.is_file() { Ok(()) } else { save_copy("--report", &path) }
+}
+
 /// Saves a copy of a file that a flag has not written, and will replace.
-pub(in crate::cli) fn save_copy(flag: &str, path: &Path) -> io::Result<()> {
+fn save_copy(flag: &str, path: &Path) -> io::Result<()> {
     let problem = describe_foreign(flag, path);
     let copy = back_up(path).map_err(|error| invalid(format!("{problem}; cannot save a copy: {error}")))?;
     print_note(&format_args!("{problem}; its content is saved in {}", copy.display()));

@@ -22,7 +22,7 @@ use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
-use crate::workbench::report::junit::Case;
+use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::Results;
@@ -151,6 +151,9 @@ impl<'a> Runner<'a> {
         if self.args.json {
             outcome.report = Some(folder.join("index.html").to_string_lossy().into_owned());
             print(format!("{}\n", outcome.json()).as_bytes())?;
+            if outcome.is_passed() && job.has_no_operation() {
+                print_note(&WITHOUT_OPERATIONS);
+            }
         } else {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
@@ -223,7 +226,13 @@ impl<'a> Runner<'a> {
         } else {
             (format!("{subject} with seed {seed}"), None)
         };
-        Case { name, took, outcome: junit::outcome(outcome, footer) }
+        let outcome = match junit::outcome(outcome, footer) {
+            CaseOutcome::Passed if job.has_no_operation() => {
+                CaseOutcome::Unverified(WITHOUT_OPERATIONS.to_owned())
+            }
+            other => other,
+        };
+        Case { name, took, outcome }
     }
 
     /// Returns `None` if the output has its full form.

@@ -404,7 +404,7 @@ impl Conversation {
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
         match self.run(Command::new(program), args, timeout, is_stopped) {
-            CaseOutcome::Passed => Ok(()),
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) => Ok(()),
             CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Err(reason),
         }
     }

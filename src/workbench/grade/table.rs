@@ -83,7 +83,7 @@ impl Graded<'_> {
     /// Returns `pass`, `fail` or `error`.
     pub(crate) const fn word(&self) -> &'static str {
         match self.outcome {
-            CaseOutcome::Passed => "pass",
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) => "pass",
             CaseOutcome::Failed(_) => "fail",
             CaseOutcome::Error(_) => "error",
         }
@@ -124,7 +124,7 @@ impl Graded<'_> {
     /// Why the task is not passed.
     pub(crate) fn reason(&self) -> Option<&str> {
         match &self.outcome {
-            CaseOutcome::Passed => None,
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) => None,
             CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Some(reason),
         }
     }

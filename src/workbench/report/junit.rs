@@ -26,6 +26,8 @@ pub enum CaseOutcome {
     Failed(String),
     /// The case has no verdict for this reason.
     Error(String),
+    /// The case passed, but shows little for this reason.
+    Unverified(String),
 }
 
 /// Returns the cases as `JUnit` XML.
@@ -59,6 +61,9 @@ fn write_case(xml: &mut Vec<u8>, suite: &str, case: &Case) -> io::Result<()> {
         CaseOutcome::Passed => {}
         CaseOutcome::Failed(reason) => write_reason(xml, "failure", reason)?,
         CaseOutcome::Error(reason) => write_reason(xml, "error", reason)?,
+        CaseOutcome::Unverified(reason) => {
+            writeln!(xml, "            <system-out>{}</system-out>", escaped(reason))?;
+        }
     }
     writeln!(xml, "        </testcase>")
 }

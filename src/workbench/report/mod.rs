@@ -46,6 +46,19 @@ pub fn write_recorded(
     judgement: Judgement,
     names: &Names,
 ) -> io::Result<()> {
+    write_recorded_with(folder, title, workload, history, judgement, names, |_| Ok(()))
+}
+
+/// Like [`write_recorded`]. Calls `prepare` with the name of each file, before it writes the first one.
+pub(crate) fn write_recorded_with(
+    folder: &Path,
+    title: &str,
+    workload: &'static dyn Workload,
+    history: &[Invocation],
+    judgement: Judgement,
+    names: &Names,
+    prepare: impl Fn(&str) -> io::Result<()>,
+) -> io::Result<()> {
     fs::create_dir_all(folder)?;
 
     let judgement = judgement.renamed(history, workload, names);
@@ -61,7 +74,9 @@ pub fn write_recorded(
     }
     let page = page(&report, &Outcome::of(&report), &pictures, &[], Place::Elsewhere);
 
-    write_texts(folder, pictures.files().chain([(RESULTS, &*json), ("index.html", &*page)]))
+    let files = || pictures.files().chain([(RESULTS, &*json), ("index.html", &*page)]);
+    files().try_for_each(|(name, _)| prepare(name))?;
+    write_texts(folder, files())
 }
 
 impl Report<'_> {

@@ -164,6 +164,15 @@ fn the_report_of_a_check_saves_foreign_files_and_two_flags_share_no_file() {
     assert!(!run_in(&root, "check -w echo results.json.~1~ --report .", 0).contains("is saved"));
     assert_eq!(fs::read_to_string(root.join("index.html.~1~")).unwrap(), "mine");
 
+    let stale =
+        "{:type :invoke :f :read :value [0 nil] :process 0}\n{:type :ok :f :read :value [0 1] :process 0}";
+    fs::write(root.join("stale.edn"), stale).unwrap();
+    fs::write(root.join("picture-1.svg"), "mine").unwrap();
+    for is_saved in [true, false] {
+        let output = run_in(&root, "check -w lin-kv stale.edn --report .", 1);
+        assert_eq!(output.contains("is saved in ./picture-1.svg.~"), is_saved, "{output}");
+    }
+
     run_in(&root, "check -w echo store/latest/history.jsonl --report store/latest", 0);
     assert!(
         ["index.html.~1~", "results.json.~1~"]
@@ -196,6 +205,55 @@ fn a_plan_without_operations_verifies_no_node() {
     fs::create_dir(root.join("saved")).unwrap();
     fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
     assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "not verified: 1 without");
+
+    assert_has(
+        &run_in(&root, "test --sim --plan saved/empty.json --json --junit j.xml", 0),
+        "not verified: ",
+    );
+    assert_has(&fs::read_to_string(root.join("j.xml")).unwrap(), "<system-out>not verified: ");
+}
+
+#[test]
+fn a_grade_names_each_task_without_operations() {
+    let root = folder("idle-tasks");
+    fs::write(root.join("empty.json"), r#"{"workload": "echo", "operations": []}"#).unwrap();
+    let tasks =
+        [("planned", "--plan empty.json"), ("idle", "-w echo --rate 0"), ("busy", "-w echo --time-limit 1")];
+    let tasks =
+        tasks.map(|(name, test)| format!("[[task]]\nname = '{name}'\nabout = 'a'\ntest = '{test}'\n"));
+    fs::write(root.join("suite.toml"), format!("about = 'a'\n{}", tasks.concat())).unwrap();
+
+    let output = run_in(&root, "grade suite.toml --sim", 0);
+    let is_named = |name| output.contains(&format!("task {name}: its test has no operation"));
+    assert_eq!(["planned", "idle", "busy"].map(is_named), [true, true, false], "{output}");
+}
+
+#[test]
+fn a_grade_notes_a_program_outside_its_submissions() {
+    let Some(root) = with_node("outside") else { return };
+    fs::create_dir_all(root.join("class/ada")).unwrap();
+    python(&root.join("class/ada/own.py"), NODE).unwrap();
+    for (bin, is_noted) in
+        [("../../node.py", true), ("env -- ../../node.py", true), ("env -- ./own.py", false)]
+    {
+        let grade = format!("grade gossip-glomers --task 1 --sim --seeds 1 --submissions class --bin {bin}");
+        let output = run_in(&root, &grade, 0);
+        assert_eq!(output.contains("the points of one program"), is_noted, "{bin}: {output}");
+    }
+}
+
+#[test]
+fn merge_notes_the_summary_of_another_build() {
+    let Some(root) = with_node("builds") else { return };
+    let search = |shard: usize, file: &str| {
+        let words = format!("explore -w echo --nemesis none --seeds 1 --shard {shard}/2 --summary {file}");
+        run_in(&root, &format!("{words} --bin env -- ./node.py"), 0);
+        run_in(&root, "merge .", if root.join("2.JSON").exists() { 0 } else { 2 })
+    };
+    search(1, "1.json");
+    assert!(!search(2, "2.JSON").contains("different builds"));
+    python(&root.join("node.py"), &format!("{NODE}# changed")).unwrap();
+    assert_has(&search(2, "2.JSON"), "./1.json and ./2.JSON are results of different builds");
 }
 
 #[test]
