@@ -68,7 +68,7 @@ pub(super) fn lines(
 /// Returns a line about the seeds that shared a start, if there are several.
 pub(super) fn shared_starts(seeds: u64) -> Option<String> {
     (seeds > 1).then(|| {
-        format!("  {seeds} seeds shared starts of the program, and the random numbers drawn in them (--new-starts prevents that)")
+        format!("  {seeds} seeds shared starts: their nodes drew the same random numbers before init (--new-starts prevents that)")
     })
 }
 

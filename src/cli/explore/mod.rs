@@ -180,7 +180,9 @@ fn search_and_print(
         return Ok(Conclusion { verdict: Verdict::Invalid, reason: still_failing.join("\n") });
     }
 
-    let options = args.search_options(seeds.swarm.fixed.seed);
+    let mut options = args.search_options(seeds.swarm.fixed.seed);
+    // The first report shows whether this is still the last failure.
+    options.reports_simulated_failures |= output.last.is_some();
     let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
     output.progress.finish_and_clear();
     let found = found?;

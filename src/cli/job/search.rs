@@ -25,6 +25,8 @@ use crate::workbench::explore::search::{
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
 use crate::workbench::traced;
+use crate::workbench::workload::properties;
+use crate::workbench::workload::properties::Form;
 use crate::workbench::world::plan::Plan;
 
 /// The flags of a task that a search keeps. Seeds draw the others.
@@ -193,6 +195,8 @@ impl Search {
         let mut fixed = args.job.settings(driver)?;
         // Probes alone must not make a test without operations valid.
         fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
+        fixed.search.keeps_evidence =
+            fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;
         fixed.search.requirements = self.task.as_ref().map(|task| task.requirements).unwrap_or_default();
 
@@ -234,6 +238,7 @@ impl Search {
                 && !given.has("--nemesis")
                 && !given.has("--fault")
                 && driver.can_inject(Fault::Stall),
+            quick_set_up: driver == Driver::Traced,
         }
     }
 }

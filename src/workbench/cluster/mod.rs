@@ -36,7 +36,7 @@ use crate::wire::out::OutBuffer;
 use crate::wire::reader::Reader;
 use crate::workbench::environment::journal::{Address, Journal};
 use crate::workbench::environment::nemesis::{Nemesis, ProcessCommand};
-use crate::workbench::environment::network::Network;
+use crate::workbench::environment::network::{Latency, Network};
 use crate::workbench::environment::services::Services;
 use crate::workbench::environment::settings::Settings;
 
@@ -154,7 +154,10 @@ impl<E> Cluster<E> {
             inbox_max: limits.inbox_bytes,
             network: Network::new(seed, settings.latency, numbers.end),
             packets: Packets::new(limits.under_way_bytes),
-            sockets: SocketTraffic::default(),
+            sockets: SocketTraffic {
+                latency_max: settings.search.has_quick_set_up.then_some(Latency::LOCAL.mean),
+                ..SocketTraffic::default()
+            },
             last_arrivals: settings.search.orders_links.then(BTreeMap::new),
             services: Services::default(),
             nemesis: Nemesis::new(settings),
@@ -226,9 +229,15 @@ impl<E> Cluster<E> {
     /// Starts the faults of the settings. Their times count from `origin`, and overdue faults begin now.
     pub(crate) fn start_faults(&mut self, origin: Instant) {
         self.are_faults_enabled = true;
+        self.sockets.latency_max = None;
         for source in self.nemesis.sources() {
             self.schedule_fault(source, origin);
         }
+    }
+
+    /// Whether a quick set-up has changed the test.
+    pub(crate) const fn has_limited_latency(&self) -> bool {
+        self.sockets.has_limited_latency
     }
 
     /// Ends all faults. No further fault begins.

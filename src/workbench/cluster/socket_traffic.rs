@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::time::Duration;
 use crate::workbench::relay::streams::Streams;
 use crate::workbench::relay::{Control, Datagram, Flow};
 
@@ -15,4 +16,8 @@ pub(super) struct SocketTraffic {
     pub(super) arrived_controls: Vec<(Flow, Control)>,
     /// The links for which a note says that their sender blocks.
     pub(super) blocked_links: BTreeSet<[usize; 2]>,
+    /// The limit of the latency, during a quick set-up.
+    pub(super) latency_max: Option<Duration>,
+    /// Whether that limit has shortened a latency.
+    pub(super) has_limited_latency: bool,
 }

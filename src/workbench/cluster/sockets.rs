@@ -154,9 +154,16 @@ impl<E> Cluster<E> {
         self.sockets.streams = streams;
     }
 
+    fn limit_latency(&mut self, drawn: Duration) -> Duration {
+        let latency = self.sockets.latency_max.map_or(drawn, |max| drawn.min(max));
+        self.sockets.has_limited_latency |= latency < drawn;
+        latency
+    }
+
     fn send_datagram(&mut self, id: u64, datagram: &Datagram) {
         let [sender, receiver] = [datagram.from.node, datagram.to.node].map(Address::Node);
         for delay in self.draw_delivery(id, sender, receiver).copies {
+            let delay = self.limit_latency(delay);
             let arrival = self.keep_order(sender, receiver, self.now + delay);
             self.sockets.datagram_bytes += datagram.size();
             self.agenda.insert(arrival, Event::Datagram(Box::new((id, datagram.clone()))));
@@ -180,7 +187,7 @@ impl<E> Wire for Cluster<E> {
         // TCP removes duplicates.
         delivery.copies.truncate(1);
         self.nemesis.note_delivery(sender, receiver, &delivery);
-        delivery.copies.first().copied()
+        delivery.copies.first().map(|&latency| self.limit_latency(latency))
     }
 
     fn is_cut(&self, flow: Flow) -> bool {

@@ -20,7 +20,7 @@ pub(crate) enum Scenario {
     /// This finds an entry of an old term that is committed, and with late duplicates a vote that counts twice.
     Takeovers,
     /// Leaders change, and each message arrives again seconds later, when its sender can have another role.
-    /// This finds a vote of an earlier election that counts.
+    /// This finds a vote of an earlier election that counts. Operations are many, so a late snapshot is out of date.
     LateCopies,
     /// A busy leader's messages are dropped and reordered, so its successor begins with gaps in what it has received.
     Handover,

@@ -157,6 +157,10 @@ pub struct SearchOptions {
     pub(crate) has_short_stalls: bool,
     /// The clients of `lin-kv` only read and write.
     pub(crate) omits_cas: bool,
+    /// `lin-kv` writes unique values and some keys only once, and reads all written keys at the end.
+    pub(crate) keeps_evidence: bool,
+    /// Sockets have at most the mean of [`Latency::LOCAL`] until the operations begin, as servers set up their cluster.
+    pub(crate) has_quick_set_up: bool,
     /// What the history of a valid test has to show.
     pub(crate) requirements: Requirements,
 }

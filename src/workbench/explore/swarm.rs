@@ -64,6 +64,8 @@ pub struct Drawn {
     pub(crate) long_logs: bool,
     /// Whether the stalls of the fixed settings are short, and add to the other faults of a test.
     pub(crate) short_stalls: bool,
+    /// Whether a drawn latency of sockets begins with the operations.
+    pub(crate) quick_set_up: bool,
 }
 
 impl Drawn {
@@ -80,6 +82,7 @@ impl Drawn {
         pause_after_init: true,
         long_logs: false,
         short_stalls: false,
+        quick_set_up: false,
     };
 }
 
@@ -117,6 +120,7 @@ impl Swarm {
         }
         if self.drawn.latency {
             settings.latency = draw_latency(choices.latencies, &mut rng_for(4));
+            settings.search.has_quick_set_up = self.drawn.quick_set_up && settings.latency != Latency::LOCAL;
         }
         if self.drawn.pause_after_init {
             settings.search.pause_after_init = one_of(&mut rng_for(8), &PAUSES_AFTER_INIT);
@@ -219,7 +223,7 @@ impl Choices {
                 nodes: &[3],
                 clients_per_node: &[3, 6],
                 seconds: &[12],
-                operations: 60.0..=150.0,
+                operations: 90.0..=270.0,
                 latencies: &[10, 30],
             },
             Scenario::Handover => Self {

@@ -469,11 +469,13 @@ impl Plan {
             lasts: window.to.filter(|to| *to < ended).map(|to| to - window.planned_at),
         };
 
-        let settings = Settings {
+        let mut settings = Settings {
             faults: Vec::new(),
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
+        // Released versions can read a plan without this field.
+        settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
         Self { workload: world.workload(), settings, operations: None }
     }
 }

@@ -179,20 +179,25 @@ impl Plan {
             members.push(("require", json!(settings.search.requirements)));
         }
 
-        let is_stretched = settings.search.time_scale != TimeScale::default();
-        if is_stretched {
+        let count_in_version_2 = members.len();
+        if settings.search.time_scale != TimeScale::default() {
             members.push(("time_scale", json!(settings.search.time_scale.0)));
+        }
+        if settings.search.keeps_evidence {
+            members.push(("keeps_evidence", json!(true)));
+        }
+        if settings.search.has_quick_set_up {
+            members.push(("quick_set_up", json!(true)));
         }
 
         // A plan has the oldest version that can describe it.
-        let is_version_1 =
-            members.len() == count_in_version_1 && settings.latency.spread != Distribution::Local;
-        let version = if is_stretched || settings.search.separation == Separation::Hosts {
+        let version = if members.len() > count_in_version_2 || settings.search.separation == Separation::Hosts
+        {
             3
-        } else if is_version_1 {
-            1
-        } else {
+        } else if members.len() > count_in_version_1 || settings.latency.spread == Distribution::Local {
             2
+        } else {
+            1
         };
         members.insert(0, ("version", json!(version)));
         members
@@ -324,6 +329,12 @@ fn rate(json: &Json) -> Result<Option<f64>, PlanError> {
     number("rate", "a number, or \"max\"", json).map(Some)
 }
 
+fn time_scale(json: &Json) -> Result<TimeScale, PlanError> {
+    let factor = json.as_u64().and_then(|factor| u32::try_from(factor).ok());
+    let scale = factor.filter(|factor| (1..=TimeScale::MAX).contains(factor)).map(TimeScale);
+    scale.ok_or_else(|| expected("time_scale", &format!("1 to {}", TimeScale::MAX), json))
+}
+
 fn availability(json: &Json) -> Result<Availability, PlanError> {
     match json {
         Json::Null => Ok(Availability::None),
@@ -389,7 +400,11 @@ struct File {
     start_seed: Option<u64>,
     pause_after_init: Option<String>,
     init_timeout: Option<String>,
-    time_scale: Option<u32>,
+    time_scale: Option<Json>,
+    #[serde(default)]
+    keeps_evidence: bool,
+    #[serde(default)]
+    quick_set_up: bool,
     #[serde(default)]
     isolate: bool,
     #[serde(default)]
@@ -421,11 +436,11 @@ impl File {
         settings.search.start_seed = self.start_seed;
         settings.search.separation = Separation::of(self.isolate, self.hosts);
         settings.search.requirements = self.require;
+        settings.search.keeps_evidence = self.keeps_evidence;
+        settings.search.has_quick_set_up = self.quick_set_up;
 
-        match self.time_scale {
-            None => {}
-            Some(factor @ 1..=TimeScale::MAX) => settings.search.time_scale = TimeScale(factor),
-            Some(factor) => return Err(expected("time_scale", &format!("1 to {}", TimeScale::MAX), factor)),
+        if let Some(json) = &self.time_scale {
+            settings.search.time_scale = time_scale(json)?;
         }
         if let Some(json) = &self.rate {
             settings.rate = rate(json)?;

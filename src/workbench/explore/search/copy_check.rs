@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::io;
 use std::time::{Duration as RealDuration, Instant};
 
-use super::data_folder::short_test;
+use super::data_folder::without_faults;
 use super::runner::{Runner, Start, has_long_start};
 use super::starts::{COPY_DIFFERS, REACHES_MACHINE, start_seed_of_group};
 use crate::time::Duration;
@@ -65,7 +65,7 @@ fn checked_test(fixed: &Settings, start_seed: u64) -> Settings {
         // A program sees more processors in a test with stalls, and may start more threads.
         faults: Vec::from_iter(fixed.find_fault(|fault| fault == Fault::Stall)),
         fault_interval: Duration::from_millis(500),
-        ..short_test(Driver::Traced, fixed)
+        ..without_faults(Driver::Traced, fixed)
     };
     settings.node_names.truncate(nodes);
     settings.search.start_seed = Some(start_seed);

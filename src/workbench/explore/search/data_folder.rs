@@ -25,14 +25,14 @@ impl DataFolder {
             return Ok(Self::Unchecked);
         }
 
-        let settings = short_test(runner.driver(), &swarm.fixed);
+        let settings = without_faults(runner.driver(), &swarm.fixed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
         let output = runner.run_processes(&mut world, Start::New, &|_| true)?.complete()?;
         Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
     }
 }
 
-pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
+pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
     let mut default = Settings::default();
     default.search.separation = fixed.search.separation;
     default.search.omits_cas = fixed.search.omits_cas;

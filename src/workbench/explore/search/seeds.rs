@@ -20,6 +20,7 @@ pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
     pause_after_init: false,
     long_logs: false,
     short_stalls: false,
+    quick_set_up: false,
 };
 
 /// Makes the plan of each seed.

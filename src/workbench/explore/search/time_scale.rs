@@ -5,7 +5,7 @@ use std::io;
 
 use fastrand::Rng;
 
-use super::data_folder::short_test;
+use super::data_folder::without_faults;
 use super::runner::Runner;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::{Action, Cut, Links, PlannedFault};
@@ -54,7 +54,8 @@ pub(crate) struct Waits {
 impl Waits {
     /// Runs up to two tests in virtual time. They are the same for all seeds and shards, so these agree on the result.
     pub(crate) fn measure(runner: &Runner<'_>, swarm: &Swarm) -> io::Result<Self> {
-        let mut settings = Settings { time_limit: START_MAX, ..short_test(runner.driver(), &swarm.fixed) };
+        let mut settings =
+            Settings { time_limit: START_MAX, ..without_faults(runner.driver(), &swarm.fixed) };
         if swarm.drawn.nodes {
             settings.nodes = NODES;
         }

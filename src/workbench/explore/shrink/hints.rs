@@ -8,25 +8,39 @@ use crate::workbench::world::plan::Plan;
 
 /// Returns plans that end with the failure: one with only the operations of its first cause, then one with all.
 pub(crate) fn until_failure(world: &World, results: &Results) -> Vec<Plan> {
-    let whole = Plan::of(world);
+    let whole = with_effective_faults(world);
     let named = results.why.first().map_or(&[][..], |why| &why.operations);
     let mut plans = Vec::from_iter(with_operations(&whole, world, named));
 
-    let Some(at) = failure_time(world, results, named) else { return plans };
-    let end = at.max(world.started()) - world.started() + Duration::from_millis(1);
-    if end >= whole.settings.time_limit {
-        return plans;
+    let end = failure_time(world, results, named)
+        .map(|at| at.max(world.started()) - world.started() + Duration::from_millis(1))
+        .filter(|&end| end < whole.settings.time_limit);
+    if end.is_some() || whole.settings.planned_faults.len() < world.faults().len() {
+        plans.push(whole);
     }
-    plans.push(whole);
-    plans.iter().map(|plan| ended_at(plan, end)).collect()
+    match end {
+        Some(end) => plans.iter().map(|plan| ended_at(plan, end)).collect(),
+        None => plans,
+    }
 }
 
-/// When a node failed, or else when the last of the named operations completed.
+/// Returns the plan of a test without the faults of links that have affected no message.
+fn with_effective_faults(world: &World) -> Plan {
+    let mut plan = Plan::of(world);
+    let mut is_kept =
+        world.faults().iter().map(|window| window.effect > 0 || window.action.links().is_none());
+    plan.settings.planned_faults.retain(|_| is_kept.next() == Some(true));
+    plan
+}
+
+/// When a node failed, or else when the named operations completed. Without these, those of the first anomaly count.
 fn failure_time(world: &World, results: &Results, named: &[usize]) -> Option<Instant> {
-    match results.failure.as_ref().or(results.breaches.first()) {
-        Some(failure) => Some(failure.at),
-        None => named.iter().map(|&index| world.history()[index].interval.completed).max(),
+    if let Some(failure) = results.failure.as_ref().or(results.breaches.first()) {
+        return Some(failure.at);
     }
+    let witnesses = results.finding.first_witnesses(world.history());
+    let operations = if named.is_empty() { &witnesses } else { named };
+    operations.iter().map(|&index| world.history()[index].interval.completed).max()
 }
 
 /// Returns the plan of a test with only the operations that have these indexes in its history.

@@ -5,6 +5,9 @@ use super::{ClientEvent, Clients, Cluster, Phase, Worker};
 use crate::time::Duration;
 use crate::workbench::workload::{FinalStep, GeneratorContext};
 
+/// Maximum time of the final reads that follow the probes.
+const LATE_READS_MAX: Duration = Duration::from_secs(60);
+
 impl Clients {
     /// Ends the operations and the faults.
     pub(super) fn end_operations(&mut self, cluster: &mut Cluster) {
@@ -31,9 +34,9 @@ impl Clients {
                 let delay = if cluster.nemesis.windows.is_empty() { TICK } else { self.recovery().max(TICK) };
                 self.start_probing(cluster, delay);
             }
-            Phase::Final if self.workers.iter().all(|worker| worker.is_done) => {
-                self.start_probing(cluster, TICK);
-            }
+            Phase::Final if self.workers.iter().any(|worker| !worker.is_done) => {}
+            Phase::Final if self.reads_after_probes() => self.phase = Phase::Done,
+            Phase::Final => self.start_probing(cluster, TICK),
             _ => {}
         }
     }
@@ -48,7 +51,7 @@ impl Clients {
         self.operations.start_final_phase();
         // No write races with a final read, and such a read can need thousands of calls before its timeout.
         cluster.network.end_local_latency();
-        let time_limit = self.settings.stretched(self.workload.final_phase().unwrap_or_default());
+        let time_limit = self.settings.stretched(self.workload.final_phase().unwrap_or(LATE_READS_MAX));
         cluster.schedule(cluster.now + time_limit, ClientEvent::FinalTimeLimit);
 
         for worker in 0..self.workers.len() {
@@ -92,7 +95,7 @@ impl Clients {
         self.phase = Phase::Probing;
         if self.settings.search.requires_progress {
             if self.start_progress_check(cluster) {
-                self.phase = Phase::Done;
+                self.end_probing(cluster);
             }
             return;
         }
@@ -102,14 +105,14 @@ impl Clients {
         for worker in self.probes.workers() {
             cluster.schedule(cluster.now + delay, ClientEvent::Probe(worker));
         }
-        self.end_if_probed();
+        self.end_if_probed(cluster);
     }
 
     /// Sends another probe, unless the node has responded or got the maximum number of probes.
     pub(super) fn probe(&mut self, cluster: &mut Cluster, worker: usize) {
         if self.settings.search.requires_progress {
             if self.check_progress(cluster, worker) {
-                self.phase = Phase::Done;
+                self.end_probing(cluster);
             }
             return;
         }
@@ -118,7 +121,7 @@ impl Clients {
         if !self.probes.needs_another(worker, node, cluster.nodes[node].is_slow) {
             let is_flooded = self.probes.unresponsive.contains(&node) && cluster.end_if_flooded(node);
             if !is_flooded {
-                self.end_if_probed();
+                self.end_if_probed(cluster);
             }
             return;
         }
@@ -128,9 +131,23 @@ impl Clients {
         self.invoke(cluster, worker, operation);
     }
 
-    fn end_if_probed(&mut self) {
+    fn end_if_probed(&mut self, cluster: &mut Cluster) {
         if self.probes.are_done() {
+            self.end_probing(cluster);
+        }
+    }
+
+    fn end_probing(&mut self, cluster: &mut Cluster) {
+        let have_recovered = self.probes.unresponsive.is_empty() && self.progress.refusals.is_empty();
+        if have_recovered && self.reads_after_probes() {
+            self.start_final_phase(cluster);
+        } else {
             self.phase = Phase::Done;
         }
+    }
+
+    /// Whether the final phase follows the probes. Linearizable reads need a leader, but no time for a recovery.
+    fn reads_after_probes(&self) -> bool {
+        self.settings.search.keeps_evidence && self.workload.final_phase().is_none()
     }
 }

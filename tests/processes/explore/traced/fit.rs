@@ -1,5 +1,6 @@
 //! The search fits the node: its timers, its operations, its exercise, and its last failure.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -29,6 +30,8 @@ while True:
         elif src == 'lin-kv':
             client, request = clients[body['in_reply_to']]
             send(client, **{**body, 'in_reply_to': request})
+        elif kind == 'write' and has('forgets') and body['key'] > 20: reply()
+        elif kind != 'echo' and has('leader') and me != 'n1': reply(type='error', code=11)
         elif kind == 'cas' and has('no-cas'): sys.exit(3)
         elif kind == 'read' and has('wrong-read'): reply(value=99)
         elif kind == 'send' and has('slow-start') and time.time() < started + 3: pass
@@ -57,10 +60,12 @@ fn seeds(root: &Path, words: &str) -> Vec<Value> {
     output.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
+fn latest_plan(root: &Path) -> Value {
+    serde_json::from_slice(&fs::read(root.join("store/latest/plan.json")).unwrap()).unwrap()
+}
+
 fn latest_operations(root: &Path) -> usize {
-    let plan: Value =
-        serde_json::from_slice(&fs::read(root.join("store/latest/plan.json")).unwrap()).unwrap();
-    plan["operations"].as_array().unwrap().len()
+    latest_plan(root)["operations"].as_array().unwrap().len()
 }
 
 #[test]
@@ -88,7 +93,7 @@ fn a_search_measures_the_start_and_the_failover_of_its_nodes() {
 #[test]
 fn the_time_scale_of_a_plan_excuses_a_longer_start() {
     let Some(root) = with_node("excuse") else { return };
-    for (scale, status) in [(1, 1), (2, 2), (0, 254), (101, 254)] {
+    for (scale, status) in [(1, 1), (2, 2), (0, 254), (101, 254), (-1, 254)] {
         let plan =
             format!(r#"{{"workload": "lin-kv", "nodes": 1, "time_limit": "8s", "time_scale": {scale}}}"#);
         fs::write(root.join("plan.json"), plan).unwrap();
@@ -187,4 +192,99 @@ fn last_is_no_success_for_a_failure_that_it_cannot_repeat() {
 
     run_in(&root, "test -w lin-kv --sim --time-limit 1 --seed 1 --bin ./node.py -- slow-start", 2);
     assert!(run_in(&root, "explore --last --bin ./node.py", 254).contains("is unknown"));
+}
+
+#[test]
+fn a_search_of_registers_reads_each_written_key_at_the_end() {
+    let Some(root) = with_node("evidence") else { return };
+    let flags =
+        "-w lin-kv --node-count 2 --concurrency 4 --rate 50 --time-limit 3 --nemesis none --sim --seed 1";
+    run_in(&root, &format!("test {flags} --bin ./node.py -- forgets"), 0);
+    assert_eq!(latest_plan(&root)["version"], 2);
+
+    let search = format!("explore {flags} --seeds 1 --shrink 600 --bin ./node.py --");
+    run_in(&root, &format!("{search} leader"), 0);
+    run_in(&root, &format!("{search} forgets"), 1);
+    let plan = latest_plan(&root);
+    assert_eq!(
+        (&plan["version"], &plan["keeps_evidence"], latest_operations(&root)),
+        (&3.into(), &true.into(), 1)
+    );
+    run_in(&root, "test --last --bin ./node.py -- forgets", 1);
+    run_in(&root, "test --last --bin ./node.py", 0);
+}
+
+#[test]
+fn another_client_repeats_a_final_read_that_a_node_has_refused() {
+    let Some(root) = with_node("refused") else { return };
+    let operations = r#"[{"at": "0s", "worker": 1, "f": "write", "value": [21, 5]}]"#;
+    for (keeps_evidence, status) in [(true, 1), (false, 0)] {
+        let fields = format!(r#""nodes": 2, "time_limit": "1s", "keeps_evidence": {keeps_evidence}"#);
+        fs::write(
+            root.join("plan.json"),
+            format!(r#"{{"workload": "lin-kv", {fields}, "operations": {operations}}}"#),
+        )
+        .unwrap();
+        run_in(&root, "test --sim --plan plan.json --bin ./node.py -- forgets leader", status);
+    }
+}
+
+#[test]
+fn values_of_registers_are_unique_in_a_search() {
+    let root = folder("unique");
+    let plan = r#"{"workload": "lin-kv", "rate": 100, "time_limit": "5s", "keeps_evidence": true}"#;
+    fs::write(root.join("plan.json"), plan).unwrap();
+    run_in(&root, "test --sim --plan plan.json", 0);
+
+    let plan = latest_plan(&root);
+    let changes = plan["operations"].as_array().unwrap().iter().filter(|operation| operation["f"] != "read");
+    let values: Vec<_> =
+        changes.map(|change| change["value"][1].get(1).unwrap_or(&change["value"][1]).as_i64()).collect();
+    assert!(values.len() > 200 && BTreeSet::from_iter(&values).len() == values.len(), "{values:?}");
+}
+
+#[test]
+fn a_drawn_latency_of_sockets_begins_after_init() {
+    const SERVER: &str = "
+import json, socket, sys, time
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message['body']
+    if body['type'] == 'init' and 'alone' not in sys.argv:
+        address, is_first = ('127.0.0.1', 7000), body['node_id'] == body['node_ids'][0]
+        time.sleep(0 if is_first else 0.1)
+        link = socket.create_server(address).accept()[0] if is_first else socket.create_connection(address)
+        for _ in range(400): link.send(b'x'); link.recv(1)
+    reply = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'], echo=body.get('echo'))
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+";
+    let root = folder("set-up");
+    let Some(()) = python(&root.join("node.py"), SERVER) else { return };
+    let flags = "-w echo --node-count 2 --nemesis none --rate 5 --time-limit 1";
+    let latencies = seeds(&root, &format!("{flags} --seeds 8")).into_iter();
+    assert!(latencies.filter_map(|seed| seed["settings"]["latency_us"].as_u64()).max() >= Some(100_000));
+    run_in(&root, &format!("explore {flags} --seeds 1 --shrink 0 --latency 100 --bin ./node.py"), 1);
+
+    let plan = r#"{"workload": "echo", "nodes": 2, "latency": "100ms", "quick_set_up": true}"#;
+    fs::write(root.join("plan.json"), plan).unwrap();
+    for (argument, version) in [("linked", 3), ("alone", 1)] {
+        run_in(&root, &format!("test --sim --plan plan.json --bin ./node.py -- {argument}"), 0);
+        assert_eq!(latest_plan(&root)["version"], version);
+    }
+}
+
+#[test]
+fn another_failure_of_simulated_nodes_does_not_replace_the_last_one() {
+    let root = folder("simulated-last");
+    run_in(&root, "test -w broadcast --nemesis partition --nemesis-interval 1 --seed 1 --sim --planted", 1);
+    let report = fs::read_link(root.join("store/latest")).unwrap();
+
+    // The nodes now fail with another finding than the recorded one.
+    let path = root.join("store").join(&report).join("results.json");
+    let mut results: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    results["finding"] = "unexpected".into();
+    fs::write(path, results.to_string()).unwrap();
+    run_in(&root, "explore --last --planted", 1);
+    let output = run_in(&root, "test --last --planted", 1);
+    assert!(output.contains(&format!("repeating store/{}", report.display())), "{output}");
 }

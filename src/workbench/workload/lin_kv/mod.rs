@@ -1,10 +1,13 @@
 //! `lin-kv`: linearizable registers with reads, writes and compare-and-set.
 
+mod evidence;
+
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde_json::json;
 
+use self::evidence::WithEvidence;
 use super::contract::{
     CallFailure, Client, CompletedTest, Detail, Finding, Generator, GeneratorContext, Headline, Picture,
     Step, UnknownCause, Workload,
@@ -75,7 +78,12 @@ impl Workload for LinKv {
     }
 
     fn generator(&self, settings: &Settings) -> Box<dyn Generator> {
-        Box::new(Registers::new(settings))
+        let registers = Registers::new(settings);
+        if settings.search.keeps_evidence {
+            Box::new(WithEvidence::new(registers))
+        } else {
+            Box::new(registers)
+        }
     }
 
     fn client(&self, _: &Settings) -> Box<dyn Client> {
@@ -205,15 +213,24 @@ impl Registers {
 
     /// Returns the key of a client's group. Replaces the key if this process would exceed its limit of processes.
     fn key(&mut self, client: usize, process: usize) -> i64 {
-        let key = &mut self.keys[client / self.group_size];
-        let is_full = key.processes.len() == PROCESSES_PER_KEY.max(self.group_size);
-        if is_full && !key.processes.contains(&process) {
-            *key = Key::new(self.next_key);
-            self.next_key += 1;
+        let group = client / self.group_size;
+        let processes = &self.keys[group].processes;
+        if processes.len() == PROCESSES_PER_KEY.max(self.group_size) && !processes.contains(&process) {
+            self.keys[group] = Key::new(self.new_key());
         }
 
-        key.processes.insert(process);
-        key.name
+        self.keys[group].processes.insert(process);
+        self.keys[group].name
+    }
+
+    const fn new_key(&mut self) -> i64 {
+        self.next_key += 1;
+        self.next_key - 1
+    }
+
+    /// Returns the value that a client's key is known to have, if the test still needs a successful `cas`.
+    fn first_swap_from(&self, client: usize) -> Option<i64> {
+        self.keys[client / self.group_size].value.filter(|_| !self.has_swapped && !self.omits_cas)
     }
 }
 
@@ -237,9 +254,9 @@ impl Generator for Registers {
         if is_read {
             read(key)
         } else if is_write {
-            Operation::new("write", Data::Ints(vec![key, to]))
+            write(key, to)
         } else {
-            Operation::new("cas", Data::List(vec![key.into(), Data::Ints(vec![from, to])]))
+            cas(key, from, to)
         }
     }
 
@@ -266,6 +283,14 @@ impl Generator for Registers {
 
 fn read(key: i64) -> Operation {
     Operation::new("read", Data::List(vec![key.into(), Data::Null]))
+}
+
+fn write(key: i64, value: i64) -> Operation {
+    Operation::new("write", Data::Ints(vec![key, value]))
+}
+
+fn cas(key: i64, from: i64, to: i64) -> Operation {
+    Operation::new("cas", Data::List(vec![key.into(), Data::Ints(vec![from, to])]))
 }
 
 /// The key and the action of an operation. Its value is `[key, null]`, `[key, value]` or `[key, [from, to]]`.
