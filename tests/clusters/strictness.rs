@@ -31,7 +31,76 @@ fn sources(folder: &Path, text: &mut String) -> io::Result<()> {
     Ok(())
 }
 
-/// A comment in the last cell of each row names its tests.
+/// The start of each row of the page, and the tests of that row.
+const DIFFERENCES: &[(&str, &[&str])] = &[
+    ("A line is not a message", &["line_that_is_not_a_message_is_a_protocol_error"]),
+    (
+        "A response does not match",
+        &["malformed_response_is_a_protocol_error", "all_kinds_of_protocol_errors_are_reported"],
+    ),
+    ("`msgs` or `offsets`", &["any_committed_offset_is_accepted_for_a_key_without_a_commit"]),
+    ("A message to a client", &["malformed_response_is_a_protocol_error"]),
+    (
+        "A node exits",
+        &[
+            "a_node_that_exits_is_reported_with_its_stderr",
+            "a_node_that_crashes_or_never_answers_init_ends_a_test_with_status_255",
+        ],
+    ),
+    (
+        "A node is unresponsive",
+        &["unresponsive_node_is_invalid", "unresponsive_node_in_the_final_phase_is_invalid"],
+    ),
+    ("No final read", &["unresponsive_node_in_the_final_phase_is_invalid"]),
+    (
+        "No operation of a kind",
+        &[
+            "operations_without_a_running_node_are_unknown",
+            "slow_election_is_not_invalid",
+            "hundred_failed_cas_are_invalid",
+        ],
+    ),
+    ("A read of a set", &["wrong_reads_of_a_set_are_invalid"]),
+    ("One of the final reads", &["value_missing_from_one_final_read_is_lost"]),
+    ("`lin-kv` returns error 20", &["error_20_for_a_written_key_is_invalid"]),
+    ("`txn-rw-register` returns 0", &["transaction_can_list_reads_first_and_return_0_for_a_missing_key"]),
+    ("A transaction reads", &["a_read_of_a_value_without_a_write_is_invalid"]),
+    ("A read of a register", &["a_stale_read_is_invalid"]),
+    ("`kafka` returns a message", &["every_flaw_is_found_and_described"]),
+    ("`kafka` returns a committed offset", &["every_flaw_is_found_and_described"]),
+    (
+        "The commit after a poll",
+        &["commits_that_time_out_do_not_change_polls", "refused_commits_do_not_change_polls"],
+    ),
+    ("`list_committed_offsets`", &["without_list_committed_offsets_a_note_says_so"]),
+    ("Ids are objects", &["ids_are_compared_as_json"]),
+    (
+        "Messages before the response",
+        &[
+            "node_gets_no_request_before_its_response_to_init",
+            "node_can_use_a_service_before_its_response_to_init",
+        ],
+    ),
+    ("Requests with `--latency`", &["latencies_follow_their_distribution"]),
+    ("Timeout of a client", &["clients_time_out_after_ten_times_the_mean_latency"]),
+    ("Recovery before", &["nodes_recover_longer_with_slow_messages"]),
+    ("First fault", &["default_test_has_a_complete_fault"]),
+    ("Partitions in one direction", &["partitions_have_the_shapes_of_maelstrom_by_default"]),
+    ("`lin-kv` with fewer clients", &["registers_are_tested_with_any_number_of_clients"]),
+    ("`cas` of `lin-kv`", &["registers_are_tested_with_any_number_of_clients"]),
+    ("Values of `broadcast`", &["elements_count_up_from_a_large_number"]),
+    ("`g-counter`", &["half_of_the_operations_of_a_counter_are_reads"]),
+    ("`kafka` |", &["consumers_start_with_an_assign"]),
+    ("Final polls", &["in_a_large_test_each_key_is_polled_once_at_each_node"]),
+    ("Transactions", &["every_key_is_read_in_a_final_transaction"]),
+    ("Faults", &["messages_in_transit_reach_a_restarted_node"]),
+    ("Options of SSH", &["nodes_have_the_names_and_arguments_of_the_command_line"]),
+    ("`demo`", &["errors_suggest_the_right_command_line"]),
+    ("Working directory", &["nodes_start_in_the_folder_of_the_test"]),
+    ("Report", &["a_test_writes_a_report"]),
+    ("`results.edn`", &["results_edn_has_the_fields_of_jepsen"]),
+];
+
 #[test]
 fn every_difference_has_a_test() {
     let mut tests = String::new();
@@ -39,20 +108,24 @@ fn every_difference_has_a_test() {
         sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut tests).unwrap();
     }
     let page: Vec<&str> = include_str!("../../docs/maelstrom.md").lines().collect();
-    let mut rows = 0;
-    for lines in page.windows(2) {
-        let is_header = lines.iter().any(|line| line.starts_with("| --- |"));
-        if !lines[0].starts_with("| ") || is_header {
-            continue;
-        }
-        let names = lines[0].split_once("<!-- ").and_then(|(_, end)| end.split_once(" -->"));
-        let (names, _) = names.unwrap_or_else(|| panic!("no test: {}", lines[0]));
-        for name in names.split(", ") {
-            assert!(tests.contains(&format!("fn {name}()")), "no test {name}: {}", lines[0]);
-        }
-        rows += 1;
+    let is_rule = |line: &str| line.starts_with("| --- |");
+    let is_header = |index: usize| page.get(index + 1).is_some_and(|next| is_rule(next));
+    let rows: Vec<&str> = (0..page.len())
+        .filter(|&index| !is_rule(page[index]) && !is_header(index))
+        .filter_map(|index| page[index].strip_prefix("| "))
+        .collect();
+
+    for row in &rows {
+        let entries = DIFFERENCES.iter().filter(|(start, _)| row.starts_with(*start)).count();
+        assert_eq!(entries, 1, "entries in DIFFERENCES for: {row}");
     }
-    assert!(rows > 20, "{rows} rows");
+    for &(start, names) in DIFFERENCES {
+        assert_eq!(rows.iter().filter(|row| row.starts_with(start)).count(), 1, "rows for: {start}");
+        assert!(!names.is_empty(), "no test: {start}");
+        for name in names {
+            assert!(tests.contains(&format!("fn {name}()")), "no test {name}: {start}");
+        }
+    }
 }
 
 /// Runs this crate's own node for a workload.
