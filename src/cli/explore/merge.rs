@@ -72,10 +72,16 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         ));
     }
 
-    let (verdict, conclusion) = merged.conclude();
+    let (verdict, mut conclusion) = merged.conclude();
+    let search = Search::parse(&merged.search, line).filter(|_| verdict == Verdict::Valid);
+    let unverified = search.and_then(|(search, _)| search.unverified());
     if args.json {
+        if let Some(line) = unverified {
+            print_note(&line);
+        }
         print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
     } else {
+        conclusion.extend(unverified);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))

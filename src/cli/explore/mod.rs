@@ -111,13 +111,8 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     }
 
     let verdict = conclusion?.verdict;
-    if let Some(task) =
-        search.task.as_ref().filter(|_| verdict == Verdict::Valid && !search.changes.is_empty())
-    {
-        print_line(
-            args,
-            &format!("task {}: not verified: the task is changed by {}", task.name, search.changes),
-        )?;
+    if let Some(line) = search.unverified().filter(|_| verdict == Verdict::Valid) {
+        print_line(args, &line)?;
     }
     args.output.browser.open();
     written.map(|()| ExitCode::from(verdict_status(verdict)))

@@ -33,7 +33,7 @@ pub(super) struct Summary {
     pub(super) shard: Shard,
     /// Why the shard is not complete.
     pub(super) error: Option<String>,
-    /// Tells builds of the program apart. The summaries of earlier versions lack it.
+    /// A checksum of the program's files. The summaries of earlier versions lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) build: Option<String>,
     #[serde(flatten)]

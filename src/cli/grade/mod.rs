@@ -112,13 +112,10 @@ fn note_unearned_points(args: &GradeArgs, submissions: &[Submission], tasks: &[C
               working folder, all submissions get the points of one program",
         );
     }
-    for Checked { task, .. } in
-        tasks.iter().filter(|checked| checked.test.as_ref().is_some_and(|test| test.is_idle))
-    {
-        print_note(&format_args!(
-            "task {}: its test has no operation, so a wrong node can pass it",
-            task.name
-        ));
+    for Checked { task, test } in tasks {
+        if let Some(gap) = test.as_ref().and_then(|test| test.gap) {
+            print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", task.name));
+        }
     }
 }
 

@@ -36,15 +36,14 @@ pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission
 
 /// Whether `--bin` or one of its arguments names a file in the folder of a submission.
 pub(super) fn are_named(args: &GradeArgs, submissions: &[Submission]) -> bool {
-    let mut words = args.bin.iter().map(Path::new).chain(args.args.iter().map(Path::new));
+    let is_inside =
+        |path: &Path| path.components().all(|part| matches!(part, Component::CurDir | Component::Normal(_)));
     let folders = || submissions.iter().filter_map(|submission| submission.folder.as_ref());
-    words.any(|word| {
-        let stays_inside =
-            word.components().all(|part| matches!(part, Component::CurDir | Component::Normal(_)));
-        let has_placeholder =
-            ["{name}", "{workload}"].iter().any(|name| word.to_string_lossy().contains(name));
-        stays_inside && (has_placeholder || folders().any(|folder| folder.join(word).exists()))
-    })
+    let exists = |path: &Path| is_inside(path) && folders().any(|folder| folder.join(path).exists());
+
+    // Only a bare name can be a program on `PATH`.
+    let is_own = |bin: &String| exists(bin.as_ref()) || (is_inside(bin.as_ref()) && bin.contains(['/', '{']));
+    args.bin.as_ref().is_some_and(is_own) || args.args.iter().any(|word| exists(word.as_ref()))
 }
 
 /// Returns the sorted subfolders, without hidden ones and without the store.

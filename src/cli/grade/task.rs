@@ -120,7 +120,7 @@ impl Attempt<'_> {
             let step = format!("{name}: conversation {number} of {}", task.conversations.len());
             let run = || conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
             let outcome = progress.step(&step, run);
-            if outcome != CaseOutcome::Passed {
+            if !outcome.is_passed() {
                 // A signal ends the wait for a line, which is no failure of the program.
                 check_signal()?;
                 return Ok(outcome);
@@ -138,7 +138,7 @@ impl Attempt<'_> {
             // If stderr is a terminal, it shows the running step of each task.
             let step = format!("{name}: test {number} of {}, seed {seed}", test.seeds.len());
             let outcome = progress.step(&step, || self.run_seed(test, seed, graded))?;
-            if outcome != CaseOutcome::Passed {
+            if !outcome.is_passed() {
                 return Ok(outcome);
             }
         }

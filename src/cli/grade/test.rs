@@ -14,6 +14,7 @@ use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
 
 /// By default, a test can take this real time plus [`TIMEOUT_FACTOR`] times its time limit and its `--init-timeout`.
 const TIMEOUT_BASE: Duration = Duration::from_secs(600);
@@ -26,8 +27,8 @@ pub(super) struct Test {
     pub(super) seeds: Vec<u64>,
     /// Whether `--seeds` leaves out seeds of the task.
     pub(super) is_shortened: bool,
-    /// Whether the test has only the start of the nodes, probes and final reads.
-    pub(super) is_idle: bool,
+    /// Why a wrong node can pass the test.
+    pub(super) gap: Option<&'static str>,
     /// Maximum real time for one seed.
     pub(super) timeout: Duration,
 }
@@ -47,10 +48,9 @@ impl Test {
             }
         }
 
-        let job = Job::new(flags.clone(), line)?;
-        let is_idle =
-            job.has_no_operation() || job.plan.settings.rate == Some(0.0) && job.plan.operations.is_none();
-        let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
+        let plan = Job::new(flags.clone(), line)?.plan;
+        let gap = gap(&plan);
+        let world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
 
@@ -82,7 +82,7 @@ impl Test {
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
             is_shortened: count.is_some_and(|count| count < default),
-            is_idle,
+            gap,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }
@@ -97,6 +97,15 @@ impl Test {
         }
         Job::new(self.flags.chain(&line.flags.only(&["--bin"])), line)?.check()
     }
+}
+
+fn gap(plan: &Plan) -> Option<&'static str> {
+    let settings = &plan.settings;
+    if plan.operations.as_ref().map_or(settings.rate == Some(0.0), Vec::is_empty) {
+        return Some("its test has no operation");
+    }
+    let is_late = settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit);
+    is_late.then_some("a fault is planned after the time limit")
 }
 
 fn check_limits(task: &Task, world: &World) -> io::Result<()> {

@@ -104,6 +104,18 @@ impl Search {
         Ok(Self { args, task: Some(task), changes, last: None })
     }
 
+    /// Returns the search of a text of [`common_flags`](Self::common_flags), and its flags.
+    pub(in crate::cli) fn parse(text: &str, line: &CommandLine<'_>) -> Option<(Self, Flags)> {
+        let (args, flags) = line.parse(shlex::split(text)?).ok()?;
+        Some((Self::with_task(args, &flags, line).ok()?, flags))
+    }
+
+    /// Returns the last line of a search without a failure, if flags have changed its task.
+    pub(in crate::cli) fn unverified(&self) -> Option<String> {
+        let task = self.task.as_ref().filter(|_| !self.changes.is_empty())?;
+        Some(format!("task {}: not verified: the task is changed by {}", task.name, self.changes))
+    }
+
     /// Whether `--plan` names the plan of a test that ended early.
     pub(in crate::cli) fn has_cut_plan(&self) -> bool {
         self.args.job.plan.as_deref().and_then(Origin::read).is_some_and(|origin| origin.is_cut())
@@ -121,8 +133,7 @@ impl Search {
     /// Whether two texts of [`common_flags`](Self::common_flags) describe the same tests.
     pub(in crate::cli) fn are_same(one: &str, other: &str, line: &CommandLine<'_>) -> bool {
         let identity = |text: &str| {
-            let (args, flags) = line.parse(shlex::split(text)?).ok()?;
-            let search = Self::with_task(args, &flags, line).ok()?;
+            let (search, flags) = Self::parse(text, line)?;
             let drawn = search.drawn(Driver::Traced, &flags);
             let Self { mut args, task, .. } = search;
             args.job.args.splice(..0, args.job.positional.drain(..));

@@ -95,11 +95,6 @@ impl<'a> Job<'a> {
         program.check()
     }
 
-    /// Whether the plan has only the start of the nodes, probes and final reads.
-    pub(in crate::cli) fn has_no_operation(&self) -> bool {
-        self.plan.operations.as_ref().is_some_and(Vec::is_empty)
-    }
-
     /// Returns the plan of each test.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
         (0..self.count).map(|number| {

@@ -21,6 +21,7 @@ use super::print::text::Text;
 use super::store::clean;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
+use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::text::format::counted;
 
 /// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
@@ -80,8 +81,7 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
 /// Returns the last line of a task whose tests have passed. It says what was tested.
 fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     let label = format!("task {}: ", exercise.task.name);
-    let whose =
-        if job.program.is_built_in() { " with messenger's own node; use --bin to test yours" } else { "" };
+    let whose = whose(job);
     let tests = counted(usize::try_from(job.count).unwrap_or(usize::MAX), "test");
     let flags = exercise.changes.chain(&exercise.omissions);
     if flags.is_empty() {
@@ -89,6 +89,11 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     }
     let after = format!(": passed {tests}{whose}, but the task is changed by {flags}");
     Text::from_verdict(&label, Verdict::Unknown, "not verified", &after)
+}
+
+/// Returns the words after `passed` if the nodes are not the user's.
+const fn whose(job: &Job<'_>) -> &'static str {
+    if job.program.is_built_in() { " with messenger's own node; use --bin to test yours" } else { "" }
 }
 
 /// Runs a job that can have the rules of a task, but is not all of it.
@@ -118,17 +123,12 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
         failed.extend((status != 0).then(|| format!("  not valid: {}", file.display())));
     }
 
-    let empty = jobs.iter().filter(|(_, job)| job.has_no_operation()).count();
-    let remark = if empty > 0 && failed.is_empty() {
-        format!("; not verified: {empty} without an operation")
-    } else {
-        String::new()
-    };
-    runner.announce(&format!(
-        "{} of {} passed{remark}",
-        jobs.len() - failed.len(),
-        counted(jobs.len(), "plan")
-    ))?;
+    let unverified =
+        runner.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Unverified(_))).count();
+    let whose = jobs.first().map_or("", |(_, job)| whose(job));
+    let remark = (unverified > 0 && failed.is_empty()).then(|| format!("; not verified: {unverified}"));
+    let (passed, plans) = (jobs.len() - failed.len(), counted(jobs.len(), "plan"));
+    runner.announce(&format!("{passed} of {plans} passed{whose}{}", remark.unwrap_or_default()))?;
     failed.iter().try_for_each(|line| runner.announce(line))?;
     // An unknown test has a higher status than an invalid one, but is not worse.
     let unknown = verdict_status(Verdict::Unknown);

@@ -25,16 +25,13 @@ use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
-use crate::workbench::verdict::Results;
 use crate::workbench::verdict::line::Kind;
+use crate::workbench::verdict::{Results, purpose};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// The last line for a valid plan without operations. A crash at the start is reduced to such a plan.
-const WITHOUT_OPERATIONS: &str = "not verified: the nodes run, but the plan has no operation";
 
 /// The tests of one command.
 pub(super) struct Runner<'a> {
@@ -53,6 +50,8 @@ struct Ended {
     written: io::Result<()>,
     /// Whether a node has exited, or has failed before its response to `init`.
     has_crashed: bool,
+    /// Why the test shows nothing, although it has passed.
+    unverified: Option<&'static str>,
 }
 
 impl<'a> Runner<'a> {
@@ -76,7 +75,7 @@ impl<'a> Runner<'a> {
             }
 
             let ended = self.run_test(job, &subject, plan)?;
-            self.cases.push(self.case(job, &ended.outcome, started.elapsed()));
+            self.cases.push(self.case(job, &ended, started.elapsed()));
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 check_signal()?;
@@ -138,12 +137,14 @@ impl<'a> Runner<'a> {
         }
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
-        Ok(Ended { outcome, folder, written, has_crashed })
+        let planned = job.plan.operations.as_ref().filter(|_| outcome.is_passed());
+        let unverified = planned.and_then(|operations| purpose::unverified(&world, operations.len()));
+        Ok(Ended { outcome, folder, written, has_crashed, unverified })
     }
 
     /// Prints a test, and returns its exit status.
     fn conclude(&self, job: &Job<'_>, ended: Ended) -> io::Result<u8> {
-        let Ended { mut outcome, folder, written, has_crashed } = ended;
+        let Ended { mut outcome, folder, written, has_crashed, unverified } = ended;
         let is_complete = outcome.verdict != Status::Incomplete;
         // A signal that the report does not name is an error. The last line must not state a success then.
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
@@ -151,13 +152,16 @@ impl<'a> Runner<'a> {
         if self.args.json {
             outcome.report = Some(folder.join("index.html").to_string_lossy().into_owned());
             print(format!("{}\n", outcome.json()).as_bytes())?;
-            if outcome.is_passed() && job.has_no_operation() {
-                print_note(&WITHOUT_OPERATIONS);
+            if let Some(line) = unverified {
+                print_note(&line);
             }
         } else {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
-            print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), has_last_line))?;
+            // A task can require more than a valid test, and has its own last line.
+            let last_line = (has_last_line && job.task.is_none())
+                .then(|| unverified.unwrap_or_else(|| last_line(outcome.verdict.verdict())));
+            print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), last_line))?;
         }
         if let Err(error) = written {
             print_error(&format_args!("the report is incomplete: {error}"));
@@ -170,14 +174,15 @@ impl<'a> Runner<'a> {
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
     }
 
-    fn summary(&self, job: &Job<'_>, outcome: &Outcome, folder: Option<&Path>, has_last_line: bool) -> Text {
+    fn summary(
+        &self,
+        job: &Job<'_>,
+        outcome: &Outcome,
+        folder: Option<&Path>,
+        last_line: Option<&str>,
+    ) -> Text {
         let program = job.program.own.command();
         let summary = Summary { outcome, folder, program: &program, is_repeatable: job.program.is_virtual };
-        // A task can require more than a valid test, and has its own last line.
-        let last_line = (has_last_line && job.task.is_none()).then(|| match outcome.verdict.verdict() {
-            Verdict::Valid if job.has_no_operation() => WITHOUT_OPERATIONS,
-            verdict => last_line(verdict),
-        });
 
         let mut text = if let Some(mut screen) = self.screen() {
             summary.add_to(&mut screen);
@@ -218,7 +223,8 @@ impl<'a> Runner<'a> {
         self.show(&screen.finish()).map(|()| screen.height() > 0)
     }
 
-    fn case(&self, job: &Job<'_>, outcome: &Outcome, took: Duration) -> Case {
+    fn case(&self, job: &Job<'_>, ended: &Ended, took: Duration) -> Case {
+        let outcome = &ended.outcome;
         let subject = outcome.task.as_deref().unwrap_or(job.plan.workload.name());
         let seed = outcome.seed.unwrap_or_default();
         let (name, footer) = if self.args.output.junit_stable_names {
@@ -226,11 +232,9 @@ impl<'a> Runner<'a> {
         } else {
             (format!("{subject} with seed {seed}"), None)
         };
-        let outcome = match junit::outcome(outcome, footer) {
-            CaseOutcome::Passed if job.has_no_operation() => {
-                CaseOutcome::Unverified(WITHOUT_OPERATIONS.to_owned())
-            }
-            other => other,
+        let outcome = match ended.unverified {
+            Some(line) => CaseOutcome::Unverified(line.to_owned()),
+            None => junit::outcome(outcome, footer),
         };
         Case { name, took, outcome }
     }

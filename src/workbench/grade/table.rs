@@ -73,7 +73,7 @@ impl Row<'_> {
 
 impl Graded<'_> {
     pub(crate) fn is_passed(&self) -> bool {
-        self.outcome == CaseOutcome::Passed
+        self.outcome.is_passed()
     }
 
     pub(crate) fn points(&self) -> Points {

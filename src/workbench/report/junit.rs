@@ -30,6 +30,12 @@ pub enum CaseOutcome {
     Unverified(String),
 }
 
+impl CaseOutcome {
+    pub(crate) const fn is_passed(&self) -> bool {
+        matches!(self, Self::Passed | Self::Unverified(_))
+    }
+}
+
 /// Returns the cases as `JUnit` XML.
 ///
 /// # Errors

@@ -5,6 +5,7 @@ use super::reason::{self, Purpose, Reason};
 use super::{Results, effects, faults, requirement, silence};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
+use crate::workbench::checker::question::Question;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
@@ -42,6 +43,8 @@ impl Results {
             let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
             self.losses = faults::losses(world, until);
             self.why = self.find_causes(world);
+            let questions = self.finding.questions(world.history());
+            self.shows_failed_write = matches!(questions.first(), Some(Question::Denied { .. }));
         } else {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));

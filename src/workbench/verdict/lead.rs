@@ -150,7 +150,8 @@ impl Results {
         let step = match remedy {
             Some(remedy) => remedy.to_owned(),
             None if is_own_cause => return catalog::next_step(lead.name, self.workload),
-            None if lead.name == "nonlinearizable" && self.servers.sent > 0 => {
+            // The logs of replicas can agree on a write for which a client got an error.
+            None if lead.name == "nonlinearizable" && self.servers.sent > 0 && !self.shows_failed_write => {
                 format!("{EVENTS}; if replicas keep a log, `agree!` shows whether their logs differ")
             }
             None => format!("{EVENTS}; {}", usual_causes(lead.name)),

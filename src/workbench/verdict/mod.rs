@@ -14,7 +14,7 @@ pub(crate) mod lead;
 pub(crate) mod line;
 mod logged;
 mod order;
-mod purpose;
+pub(crate) mod purpose;
 mod reason;
 pub(crate) mod requirement;
 pub(crate) mod silence;
@@ -39,7 +39,7 @@ use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
-use crate::workbench::workload::{CompletedTest, Finding, Workload};
+use crate::workbench::workload::{CompletedTest, Finding, Workload, reads_after_probes};
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -78,6 +78,8 @@ pub struct Results {
     pub unasked: (Vec<usize>, bool),
     /// Whether nodes that should agree in the end never sent each other a message.
     pub is_isolated: bool,
+    /// Whether the first anomaly is the value of a write that has failed.
+    shows_failed_write: bool,
     /// Responses that arrived after the timeout of their client.
     pub late_answers: UnexpectedReplies,
     /// Responses to requests that already had a response.
@@ -273,8 +275,11 @@ fn count_operations(
     settings: &Settings,
     faults: Option<&[Window]>,
 ) -> stats::Stats {
+    let is_extra = |invocation: &Invocation| {
+        invocation.is_probe || (invocation.is_final && reads_after_probes(workload, settings))
+    };
     let invocations =
-        history.iter().filter(|invocation| !invocation.is_probe && workload.counts(invocation.operation.f));
+        history.iter().filter(|invocation| !is_extra(invocation) && workload.counts(invocation.operation.f));
     let mut operations: Vec<_> = invocations
         .clone()
         .map(|invocation| stats::CountedOperation {
@@ -425,6 +430,7 @@ impl Results {
             unsupported: unsupported(history),
             unasked: (unused_nodes(world), settings.workers < settings.nodes),
             is_isolated: is_isolated(world),
+            shows_failed_write: false,
             late_answers: world.late_answers().clone(),
             repeated_answers: world.repeated_answers().clone(),
             stray_answers: world.stray_answers().clone(),

@@ -28,6 +28,19 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
 
+/// Returns why a valid test of a short plan shows nothing about its operations. A crash at the start is reduced to a plan
+/// without any.
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<&'static str> {
+    let started = || world.history().iter().filter(|invocation| !invocation.is_final);
+    match planned_operations {
+        0 => Some("not verified: the nodes run, but the plan has no operation"),
+        count if count > OPERATIONS_MAX => None,
+        count if started().count() < count => Some("not verified: an operation of the plan did not start"),
+        _ => (!started().any(has_result)).then_some("not verified: no operation of the plan succeeded"),
+    }
+}
+
 /// Whether a test with `--rate 0` had only final reads, which all succeeded.
 fn is_idle(world: &World) -> bool {
     let has_succeeded = |invocation: &Invocation| {

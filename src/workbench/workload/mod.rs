@@ -53,6 +53,7 @@ pub use self::contract::{
 pub(crate) use self::contract::{CompletedTest, Foreign, Headline, UnknownCause};
 use self::properties::Properties;
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
+use crate::workbench::environment::settings::Settings;
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 
@@ -88,6 +89,11 @@ pub(crate) fn properties(workload: &dyn Workload) -> Properties {
     let name = workload.name();
     let own = by_name(name).or_else(|| UNTESTED.into_iter().find(|own| own.name() == name));
     own.unwrap_or(workload).properties()
+}
+
+/// Whether a test has a final phase only to keep its evidence. It follows the probes, and its reads need not succeed.
+pub(crate) fn reads_after_probes(workload: &dyn Workload, settings: &Settings) -> bool {
+    settings.search.keeps_evidence && workload.final_phase().is_none()
 }
 
 /// Whether Maelstrom has a workload with this name.

@@ -204,7 +204,7 @@ fn a_plan_without_operations_verifies_no_node() {
 
     fs::create_dir(root.join("saved")).unwrap();
     fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
-    assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "not verified: 1 without");
+    assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "passed; not verified: 1\n");
 
     assert_has(
         &run_in(&root, "test --sim --plan saved/empty.json --json --junit j.xml", 0),
@@ -214,18 +214,63 @@ fn a_plan_without_operations_verifies_no_node() {
 }
 
 #[test]
-fn a_grade_names_each_task_without_operations() {
+fn a_short_plan_is_not_verified_unless_its_operations_run() {
+    let Some(root) = with_node("unstarted") else { return };
+    let echo = r#"{"at": "0s", "worker": 0, "f": "echo", "value": "a"}"#;
+    let plan = format!(
+        r#"{{"workload": "echo", "nodes": 1, "time_limit": "50ms", "operations": [{echo}, {echo}]}}"#
+    );
+    fs::create_dir(root.join("saved")).unwrap();
+    fs::write(root.join("saved/two.json"), plan).unwrap();
+
+    let test = "test --sim --plan saved --bin ./node.py";
+    assert!(run_in(&root, test, 0).contains("\n1 of 1 plan passed\n"));
+    let output = run_in(&root, &format!("{test} -- slow"), 0);
+    assert_has(
+        &output,
+        "\nnot verified: an operation of the plan did not start\n1 of 1 plan passed; not verified: 1",
+    );
+    assert_has(&run_in(&root, "test --sim --plan saved", 0), "plan passed with messenger's own node");
+}
+
+#[test]
+fn bin_with_the_program_of_the_project_notes_the_skipped_build() {
+    let Some(root) = with_node("skipped-build") else { return };
+    fs::write(root.join("messenger.toml"), "bin = 'node.py'\nbuild = 'false'").unwrap();
+    python(&root.join("other.py"), NODE).unwrap();
+    assert_has(&run_in(&root, TEST, 0), "--bin skips the build");
+    assert!(!run_in(&root, &TEST.replace("node.py", "other.py"), 0).contains("skips the build"));
+}
+
+#[test]
+fn merge_names_the_flags_that_have_changed_a_task() {
+    let root = folder("merged-task");
+    for (flags, is_changed) in [("", false), (" --nemesis none", true)] {
+        run_in(&root, &format!("explore --task 3c --seeds 1 --summary s.json{flags}"), 0);
+        assert_eq!(
+            run_in(&root, "merge s.json", 0).contains("not verified: the task is changed"),
+            is_changed
+        );
+    }
+}
+
+#[test]
+fn a_grade_names_each_task_that_a_wrong_node_can_pass() {
     let root = folder("idle-tasks");
     fs::write(root.join("empty.json"), r#"{"workload": "echo", "operations": []}"#).unwrap();
-    let tasks =
-        [("planned", "--plan empty.json"), ("idle", "-w echo --rate 0"), ("busy", "-w echo --time-limit 1")];
+    let tasks = [
+        ("planned", "--plan empty.json"),
+        ("idle", "-w echo --rate 0"),
+        ("busy", "-w echo --time-limit 1"),
+        ("late", "-w echo --time-limit 1 --fault \"pause n0 at 2s\""),
+    ];
     let tasks =
         tasks.map(|(name, test)| format!("[[task]]\nname = '{name}'\nabout = 'a'\ntest = '{test}'\n"));
     fs::write(root.join("suite.toml"), format!("about = 'a'\n{}", tasks.concat())).unwrap();
 
     let output = run_in(&root, "grade suite.toml --sim", 0);
-    let is_named = |name| output.contains(&format!("task {name}: its test has no operation"));
-    assert_eq!(["planned", "idle", "busy"].map(is_named), [true, true, false], "{output}");
+    let is_named = |name| output.contains(&format!("note: task {name}: "));
+    assert_eq!(["planned", "idle", "busy", "late"].map(is_named), [true, true, false, true], "{output}");
 }
 
 #[test]

@@ -430,6 +430,25 @@ fn a_repair_or_a_restart_leaves_no_evidence_for_advice() {
 }
 
 #[test]
+fn the_value_of_a_failed_write_is_no_reason_to_compare_logs() {
+    const NODE: &str = r#"
+values = {}
+def handle(message, body):
+    if body["type"] == "ping": return
+    send(me, type="ping")
+    if body["type"] == "read": return reply(message, value=values.get(body["key"], WRONG))
+    if body["type"] == "write" and WRONG is None: values[body["key"]] = body["value"]
+    send(message["src"], type="error", code=11, in_reply_to=body["msg_id"])
+"#;
+    for (wrong, compares_logs) in [("None", false), ("99", true)] {
+        let Some(project) = Project::new("failed-write", &NODE.replace("WRONG", wrong)) else { return };
+        let output = project.test_node("-w lin-kv --node-count 1 --concurrency 2 --time-limit 4", 1);
+        assert!(output.contains("not linearizable"), "{output}");
+        assert_eq!(output.contains("`agree!`"), compares_logs, "{output}");
+    }
+}
+
+#[test]
 fn a_task_prints_its_hint_only_for_a_missed_limit() {
     let Some(project) = Project::new("hint", REFUSING) else { return };
     assert!(!project.test_node("--task 1", 1).contains("hint: "));

@@ -80,6 +80,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
 
     let file = folder.as_deref().unwrap_or(here).join(PROJECT_FILE);
     let entries = file::read(&file, &keys::all(program))?;
+    note_skipped_build(&entries, &given.flags);
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
@@ -91,6 +92,17 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
     Ok((words, Project { folder, build, sim }))
+}
+
+/// Prints a note if `--bin` names the project's own program, which can be older than its source.
+fn note_skipped_build(entries: &[Entry], flags: &Flags) {
+    let (Some(typed), Some(_)) = (flags.value("--bin"), find(entries, "build")) else { return };
+    let own = find(entries, "bin").and_then(|bin| Path::new(bin.text().ok()?).canonicalize().ok());
+    if own.is_some() && own == Path::new(typed).canonicalize().ok() {
+        print_note(&format_args!(
+            "--bin skips the build of {PROJECT_FILE}: omit it to test the present source"
+        ));
+    }
 }
 
 /// Prints a note if the user's folder has a file with the name of the project's program.
