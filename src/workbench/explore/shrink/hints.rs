@@ -3,14 +3,19 @@
 use super::changes::ended_at;
 use crate::time::{Duration, Instant};
 use crate::workbench::verdict::Results;
+use crate::workbench::workload::properties;
+use crate::workbench::workload::properties::Form;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
-/// Returns plans that end with the failure: one with only the operations of its first cause, then one with all.
+/// Returns plans that end with the failure: with only the operations of its first cause, with those of its register,
+/// and with all.
 pub(crate) fn until_failure(world: &World, results: &Results) -> Vec<Plan> {
     let whole = with_effective_faults(world);
     let named = results.why.first().map_or(&[][..], |why| &why.operations);
-    let mut plans = Vec::from_iter(with_operations(&whole, world, named));
+    let subsets = [named, &on_wrong_register(world, results)];
+    let mut plans: Vec<_> =
+        subsets.iter().filter_map(|subset| with_operations(&whole, world, subset)).collect();
 
     let end = failure_time(world, results, named)
         .map(|at| at.max(world.started()) - world.started() + Duration::from_millis(1))
@@ -22,6 +27,15 @@ pub(crate) fn until_failure(world: &World, results: &Results) -> Vec<Plan> {
         Some(end) => plans.iter().map(|plan| ended_at(plan, end)).collect(),
         None => plans,
     }
+}
+
+/// Returns the indexes of the operations on the key of the first anomaly, if the workload has independent registers.
+fn on_wrong_register(world: &World, results: &Results) -> Vec<usize> {
+    let history = world.history();
+    let key = |index: usize| history[index].operation.value.item(0)?.as_int();
+    let has_registers = matches!(properties(world.workload()).form, Form::Registers);
+    let wrong = results.finding.first_witnesses(history).first().and_then(|&index| key(index));
+    (0..history.len()).filter(|&index| has_registers && wrong.is_some() && key(index) == wrong).collect()
 }
 
 /// Returns the plan of a test without the faults of links that have affected no message.

@@ -1,9 +1,9 @@
 //! The operations of `lin-kv` in a search, in which later writes hide less of an earlier mistake.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Registers, VALUES, cas, key_and_action, read, write};
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 use crate::workbench::checker::linearizable::Action;
 use crate::workbench::history::{Invocation, Operation};
 use crate::workbench::workload::contract::{FinalStep, Generator, GeneratorContext};
@@ -11,7 +11,7 @@ use crate::workbench::workload::contract::{FinalStep, Generator, GeneratorContex
 /// The share of the operations that write a new key. More would leave too few races on the other keys.
 const NEW_KEYS: f64 = 0.3;
 
-/// Time after which a client without a key checks whether another client's final read has failed.
+/// Time after which a client without a final read checks for one again.
 const IDLE_PAUSE: Duration = Duration::from_millis(20);
 
 /// Changes the usual operations: each value is unique, and some keys are written only once. The final phase reads each
@@ -24,13 +24,13 @@ pub(super) struct WithEvidence {
     unread: BTreeSet<i64>,
     /// Number of final reads without a result. Each of them can fail, and then needs another client.
     open: usize,
-    /// The clients whose final read has failed. Their node may refer all clients to a leader.
-    refused: BTreeSet<usize>,
+    /// The end and the length of each client's last pause after a failed final read.
+    pauses: BTreeMap<usize, (Instant, Duration)>,
 }
 
 impl WithEvidence {
     pub(super) const fn new(registers: Registers) -> Self {
-        Self { registers, next_value: VALUES, unread: BTreeSet::new(), open: 0, refused: BTreeSet::new() }
+        Self { registers, next_value: VALUES, unread: BTreeSet::new(), open: 0, pauses: BTreeMap::new() }
     }
 }
 
@@ -58,28 +58,35 @@ impl Generator for WithEvidence {
         self.open -= usize::from(is_final_read);
         let is_refused = is_final_read && invocation.answer().is_none();
         if is_refused {
-            self.refused.insert(client);
+            // The node may wait for an election, or refer all clients to a leader, whose clients then take the key.
+            let pause = self.pauses.get(&client).map_or(IDLE_PAUSE, |&(_, pause)| pause) * 2;
+            self.pauses.insert(client, (invocation.interval.completed + pause, pause));
         }
         if is_refused || !matches!(action, Action::Read(_)) {
             self.unread.insert(key);
         }
     }
 
-    fn final_step(&mut self, client: usize, _: &mut GeneratorContext<'_>) -> FinalStep {
-        if self.refused.contains(&client) {
-            return FinalStep::Done;
+    fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
+        let has_pause = self.pauses.get(&client).is_some_and(|&(end, _)| cx.now < end);
+        if !has_pause && let Some(key) = self.unread.pop_first() {
+            self.open += 1;
+            return FinalStep::Do(read(key));
         }
-        match self.unread.pop_first() {
-            Some(key) => {
-                self.open += 1;
-                FinalStep::Do(read(key))
-            }
-            None if self.open > 0 => FinalStep::Wait(IDLE_PAUSE),
-            None => FinalStep::Done,
-        }
+        if self.unread.is_empty() && self.open == 0 { FinalStep::Done } else { FinalStep::Wait(IDLE_PAUSE) }
     }
 
     fn probe(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         self.registers.probe(client, cx)
     }
+}
+
+/// Returns a note if the final phase has ended without the value of a key that it has requested.
+pub(super) fn unread_keys(history: &[Invocation]) -> Option<String> {
+    let mut is_read = BTreeMap::<i64, bool>::new();
+    for read in history.iter().filter(|invocation| invocation.is_final && !invocation.is_probe) {
+        *is_read.entry(key_and_action(&read.operation)?.0).or_default() |= read.answer().is_some();
+    }
+    let (key, _) = is_read.into_iter().find(|&(_, is_read)| !is_read)?;
+    Some(format!("no final read of key {key} succeeded, so the test can have missed a lost write"))
 }

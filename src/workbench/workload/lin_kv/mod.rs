@@ -120,6 +120,10 @@ impl Workload for LinKv {
         )
     }
 
+    fn notes(&self, history: &[Invocation]) -> Vec<String> {
+        Vec::from_iter(evidence::unread_keys(history))
+    }
+
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
         self.check_with_names(history, settings, &Arc::default())
     }

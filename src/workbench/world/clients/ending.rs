@@ -3,7 +3,7 @@
 use super::schedule::TICK;
 use super::{ClientEvent, Clients, Cluster, Phase, Worker};
 use crate::time::Duration;
-use crate::workbench::workload::{FinalStep, GeneratorContext};
+use crate::workbench::workload::{FinalStep, GeneratorContext, reads_after_probes};
 
 /// Maximum time of the final reads that follow the probes.
 const LATE_READS_MAX: Duration = Duration::from_secs(60);
@@ -34,9 +34,9 @@ impl Clients {
                 let delay = if cluster.nemesis.windows.is_empty() { TICK } else { self.recovery().max(TICK) };
                 self.start_probing(cluster, delay);
             }
-            Phase::Final if self.workers.iter().any(|worker| !worker.is_done) => {}
-            Phase::Final if self.reads_after_probes() => self.phase = Phase::Done,
-            Phase::Final => self.start_probing(cluster, TICK),
+            Phase::Final if self.workers.iter().all(|worker| worker.is_done) => {
+                self.start_probing(cluster, TICK);
+            }
             _ => {}
         }
     }
@@ -137,17 +137,16 @@ impl Clients {
         }
     }
 
+    /// Ends the test, or starts its late reads. These need a leader, but no time for a recovery. Probes follow them again.
     fn end_probing(&mut self, cluster: &mut Cluster) {
-        let have_recovered = self.probes.unresponsive.is_empty() && self.progress.refusals.is_empty();
-        if have_recovered && self.reads_after_probes() {
+        let have_recovered = self.probes.unresponsive.is_empty()
+            && self.probes.slow.is_empty()
+            && self.progress.refusals.is_empty();
+        let has_read = self.workers.iter().all(|worker| worker.is_done);
+        if have_recovered && !has_read && reads_after_probes(self.workload, &self.settings) {
             self.start_final_phase(cluster);
         } else {
             self.phase = Phase::Done;
         }
-    }
-
-    /// Whether the final phase follows the probes. Linearizable reads need a leader, but no time for a recovery.
-    fn reads_after_probes(&self) -> bool {
-        self.settings.search.keeps_evidence && self.workload.final_phase().is_none()
     }
 }

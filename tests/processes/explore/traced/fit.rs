@@ -30,6 +30,9 @@ while True:
         elif src == 'lin-kv':
             client, request = clients[body['in_reply_to']]
             send(client, **{**body, 'in_reply_to': request})
+        elif kind == 'read' and has('hangs') and body['key'] > 20: time.sleep(1e6)
+        elif kind == 'read' and has('refuses-key') and body['key'] > 20: reply(type='error', code=13)
+        elif kind == 'read' and has('late-reads') and time.time() < started + 9: reply(type='error', code=11)
         elif kind == 'write' and has('forgets') and body['key'] > 20: reply()
         elif kind != 'echo' and has('leader') and me != 'n1': reply(type='error', code=11)
         elif kind == 'cas' and has('no-cas'): sys.exit(3)
@@ -215,17 +218,24 @@ fn a_search_of_registers_reads_each_written_key_at_the_end() {
 }
 
 #[test]
-fn another_client_repeats_a_final_read_that_a_node_has_refused() {
+fn final_reads_of_registers_are_repeated_and_count_only_for_the_checker() {
     let Some(root) = with_node("refused") else { return };
     let operations = r#"[{"at": "0s", "worker": 1, "f": "write", "value": [21, 5]}]"#;
-    for (keeps_evidence, status) in [(true, 1), (false, 0)] {
-        let fields = format!(r#""nodes": 2, "time_limit": "1s", "keeps_evidence": {keeps_evidence}"#);
-        fs::write(
-            root.join("plan.json"),
-            format!(r#"{{"workload": "lin-kv", {fields}, "operations": {operations}}}"#),
-        )
-        .unwrap();
-        run_in(&root, "test --sim --plan plan.json --bin ./node.py -- forgets leader", status);
+    for (keeps_evidence, node, status, part) in [
+        (false, "forgets leader", 0, "valid"),
+        (true, "forgets leader", 1, "not linearizable"),
+        (true, "forgets late-reads", 1, "not linearizable"),
+        (true, "late-reads", 0, "valid"),
+        (true, "forgets refuses-key", 0, "no final read of key 21 succeeded"),
+        (true, "forgets hangs", 1, "unresponsive"),
+    ] {
+        let fields = format!(r#""nodes": 2, "requires_progress": true, "keeps_evidence": {keeps_evidence}"#);
+        let plan =
+            format!(r#"{{"workload": "lin-kv", "time_limit": "6s", {fields}, "operations": {operations}}}"#);
+        fs::write(root.join("plan.json"), plan).unwrap();
+        let output = run_in(&root, &format!("test --sim --plan plan.json --bin ./node.py -- {node}"), status);
+        assert!(output.contains(part), "{node}: {output}");
+        assert!(!output.contains("  read: "), "{node}: {output}");
     }
 }
 
