@@ -126,7 +126,8 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
     let unverified =
         runner.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Unverified(_))).count();
     let whose = jobs.first().map_or("", |(_, job)| whose(job));
-    let remark = (unverified > 0 && failed.is_empty()).then(|| format!("; not verified: {unverified}"));
+    let remark = (unverified > 0 && failed.is_empty())
+        .then(|| format!("; not verified: {}", counted(unverified, "test")));
     let (passed, plans) = (jobs.len() - failed.len(), counted(jobs.len(), "plan"));
     runner.announce(&format!("{passed} of {plans} passed{whose}{}", remark.unwrap_or_default()))?;
     failed.iter().try_for_each(|line| runner.announce(line))?;

@@ -45,6 +45,7 @@ use crate::workbench::world::{Failure, UnexpectedReplies, World};
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
 #[derive(Debug)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Results {
     /// The verdict.
     pub verdict: Verdict,

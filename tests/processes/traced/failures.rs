@@ -204,7 +204,10 @@ fn a_plan_without_operations_verifies_no_node() {
 
     fs::create_dir(root.join("saved")).unwrap();
     fs::rename(root.join("plan.json"), root.join("saved/empty.json")).unwrap();
-    assert_has(&run_in(&root, "test --sim --plan saved --bin ./node.py", 0), "passed; not verified: 1\n");
+    assert_has(
+        &run_in(&root, "test --sim --plan saved --bin ./node.py", 0),
+        "passed; not verified: 1 test\n",
+    );
 
     assert_has(
         &run_in(&root, "test --sim --plan saved/empty.json --json --junit j.xml", 0),
@@ -231,6 +234,20 @@ fn a_short_plan_is_not_verified_unless_its_operations_run() {
         "\nnot verified: an operation of the plan did not start\n1 of 1 plan passed; not verified: 1",
     );
     assert_has(&run_in(&root, "test --sim --plan saved", 0), "plan passed with messenger's own node");
+
+    let write = r#""operations": [{"at": "0s", "worker": 0, "f": "broadcast", "value": 1}]"#;
+    let fields =
+        r#""workload": "broadcast", "nodes": 1, "time_limit": "1s", "faults": ["pause n0 at 0s for 2ms"]"#;
+    fs::write(root.join("one.json"), format!("{{{fields}, {write}}}")).unwrap();
+    python(
+        &root.join("deaf.py"),
+        &NODE.replace("    if 'echo' in body:", "    if 'message' in body: continue\n    if 'echo' in body:"),
+    )
+    .unwrap();
+    assert_has(
+        &run_in(&root, "test --sim --plan one.json --bin ./deaf.py", 0),
+        "no operation of the plan succeeded",
+    );
 }
 
 #[test]

@@ -98,7 +98,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
 fn note_skipped_build(entries: &[Entry], flags: &Flags) {
     let (Some(typed), Some(_)) = (flags.value("--bin"), find(entries, "build")) else { return };
     let own = find(entries, "bin").and_then(|bin| Path::new(bin.text().ok()?).canonicalize().ok());
-    if own.is_some() && own == Path::new(typed).canonicalize().ok() {
+    if own.is_some() && !flags.has("--submissions") && own == Path::new(typed).canonicalize().ok() {
         print_note(&format_args!(
             "--bin skips the build of {PROJECT_FILE}: omit it to test the present source"
         ));

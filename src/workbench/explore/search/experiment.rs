@@ -59,11 +59,9 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run, has_ti
     let wrong = failed.results.offending(history).first().and_then(|&index| history.get(index));
     let Difference { stream, outputs, .. } = difference;
     let at = outputs[0].unwrap_or(difference.earlier).at;
-    let is_finding =
-        stream.target == Target::Clients && wrong.is_some_and(|wrong| at >= wrong.interval.invoked);
     // The two runs need not have the same probes.
-    let mut probes = history.iter().chain(valid.world.history()).filter(|invocation| invocation.is_probe);
-    if !is_finding && probes.all(|probe| difference.earlier.at < probe.interval.invoked) {
+    let probes = history.iter().chain(valid.world.history()).filter(|invocation| invocation.is_probe);
+    if stream.target != Target::Clients || probes.chain(wrong).all(|later| at < later.interval.invoked) {
         failed.results.difference = Some((stream.node, at));
         failed.results.experiment.extend(difference.describe());
     }

@@ -1,5 +1,7 @@
 //! Smaller plans that the results of a failed test suggest.
 
+use std::collections::BTreeSet;
+
 use super::changes::ended_at;
 use crate::time::{Duration, Instant};
 use crate::workbench::verdict::Results;
@@ -61,6 +63,7 @@ fn failure_time(world: &World, results: &Results, named: &[usize]) -> Option<Ins
 fn with_operations(plan: &Plan, world: &World, indexes: &[usize]) -> Option<Plan> {
     let history = world.history().iter().enumerate();
     let planned = history.filter(|(_, invocation)| !invocation.is_final && !invocation.is_probe);
+    let indexes = BTreeSet::from_iter(indexes);
     let mut is_kept = planned.map(|(index, _)| indexes.contains(&index));
 
     let mut plan = plan.clone();

@@ -1,6 +1,6 @@
 //! The operations of `lin-kv` in a search, in which later writes hide less of an earlier mistake.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Registers, VALUES, cas, key_and_action, read, write};
 use crate::time::{Duration, Instant};
@@ -20,17 +20,26 @@ const IDLE_PAUSE: Duration = Duration::from_millis(20);
 pub(super) struct WithEvidence {
     registers: Registers,
     next_value: i64,
-    /// The keys that an operation has tried to change, and that no final read has requested.
-    unread: BTreeSet<i64>,
+    /// The keys that an operation has tried to change.
+    written: BTreeSet<i64>,
+    /// Those of them that wait for a final read.
+    unread: VecDeque<i64>,
     /// Number of final reads without a result. Each of them can fail, and then needs another client.
     open: usize,
-    /// The end and the length of each client's last pause after a failed final read.
+    /// The end and the length of the pause of each client whose last final read has failed.
     pauses: BTreeMap<usize, (Instant, Duration)>,
 }
 
 impl WithEvidence {
     pub(super) const fn new(registers: Registers) -> Self {
-        Self { registers, next_value: VALUES, unread: BTreeSet::new(), open: 0, pauses: BTreeMap::new() }
+        Self {
+            registers,
+            next_value: VALUES,
+            written: BTreeSet::new(),
+            unread: VecDeque::new(),
+            open: 0,
+            pauses: BTreeMap::new(),
+        }
     }
 }
 
@@ -54,22 +63,26 @@ impl Generator for WithEvidence {
     fn completed(&mut self, client: usize, invocation: &Invocation) {
         self.registers.completed(client, invocation);
         let Some((key, action)) = key_and_action(&invocation.operation) else { return };
-        let is_final_read = invocation.is_final && !invocation.is_probe;
-        self.open -= usize::from(is_final_read);
-        let is_refused = is_final_read && invocation.answer().is_none();
-        if is_refused {
-            // The node may wait for an election, or refer all clients to a leader, whose clients then take the key.
-            let pause = self.pauses.get(&client).map_or(IDLE_PAUSE, |&(_, pause)| pause) * 2;
-            self.pauses.insert(client, (invocation.interval.completed + pause, pause));
+        if !matches!(action, Action::Read(_)) && self.written.insert(key) {
+            self.unread.push_back(key);
         }
-        if is_refused || !matches!(action, Action::Read(_)) {
-            self.unread.insert(key);
+        if !is_final_read(invocation) {
+            return;
+        }
+
+        self.open -= 1;
+        let last_pause = self.pauses.remove(&client).map_or(IDLE_PAUSE, |(_, pause)| pause);
+        if invocation.answer().is_none() {
+            // The node may wait for an election, or refer all clients to a leader, whose clients then take the key.
+            let pause = last_pause * 2;
+            self.pauses.insert(client, (invocation.interval.completed + pause, pause));
+            self.unread.push_back(key);
         }
     }
 
     fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
         let has_pause = self.pauses.get(&client).is_some_and(|&(end, _)| cx.now < end);
-        if !has_pause && let Some(key) = self.unread.pop_first() {
+        if !has_pause && let Some(key) = self.unread.pop_front() {
             self.open += 1;
             return FinalStep::Do(read(key));
         }
@@ -81,12 +94,25 @@ impl Generator for WithEvidence {
     }
 }
 
-/// Returns a note if the final phase has ended without the value of a key that it has requested.
+const fn is_final_read(invocation: &Invocation) -> bool {
+    invocation.is_final && !invocation.is_probe
+}
+
+/// Returns a note if the final phase has ended without the value of each written key.
 pub(super) fn unread_keys(history: &[Invocation]) -> Option<String> {
-    let mut is_read = BTreeMap::<i64, bool>::new();
-    for read in history.iter().filter(|invocation| invocation.is_final && !invocation.is_probe) {
-        *is_read.entry(key_and_action(&read.operation)?.0).or_default() |= read.answer().is_some();
-    }
-    let (key, _) = is_read.into_iter().find(|&(_, is_read)| !is_read)?;
-    Some(format!("no final read of key {key} succeeded, so the test can have missed a lost write"))
+    history.iter().rfind(|invocation| is_final_read(invocation))?;
+    let keys = |is_counted: fn(&Invocation) -> bool| -> BTreeSet<i64> {
+        let counted = history.iter().filter(|invocation| is_counted(invocation));
+        counted.filter_map(|invocation| Some(key_and_action(&invocation.operation)?.0)).collect()
+    };
+    let written = keys(|invocation| invocation.operation.f != "read");
+    let read = keys(|invocation| is_final_read(invocation) && invocation.answer().is_some());
+
+    let unread = written.difference(&read).count();
+    (unread > 0).then(|| {
+        format!(
+            "written keys without a successful final read: {unread} of {}; a lost write may be missed",
+            written.len()
+        )
+    })
 }

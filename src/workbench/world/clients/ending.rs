@@ -6,7 +6,7 @@ use crate::time::Duration;
 use crate::workbench::workload::{FinalStep, GeneratorContext, reads_after_probes};
 
 /// Maximum time of the final reads that follow the probes.
-const LATE_READS_MAX: Duration = Duration::from_secs(60);
+const FINAL_READS_MAX: Duration = Duration::from_secs(60);
 
 impl Clients {
     /// Ends the operations and the faults.
@@ -51,7 +51,7 @@ impl Clients {
         self.operations.start_final_phase();
         // No write races with a final read, and such a read can need thousands of calls before its timeout.
         cluster.network.end_local_latency();
-        let time_limit = self.settings.stretched(self.workload.final_phase().unwrap_or(LATE_READS_MAX));
+        let time_limit = self.settings.stretched(self.workload.final_phase().unwrap_or(FINAL_READS_MAX));
         cluster.schedule(cluster.now + time_limit, ClientEvent::FinalTimeLimit);
 
         for worker in 0..self.workers.len() {
@@ -137,7 +137,7 @@ impl Clients {
         }
     }
 
-    /// Ends the test, or starts its late reads. These need a leader, but no time for a recovery. Probes follow them again.
+    /// Ends the test, or starts its final reads. These need a leader, but no time for a recovery. Probes follow them again.
     fn end_probing(&mut self, cluster: &mut Cluster) {
         let have_recovered = self.probes.unresponsive.is_empty()
             && self.probes.slow.is_empty()

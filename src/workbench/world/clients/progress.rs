@@ -3,7 +3,7 @@
 use super::probes::{Progress, is_served};
 use super::{ClientEvent, Clients, Cluster};
 use crate::time::{Duration, Instant};
-use crate::workbench::workload::GeneratorContext;
+use crate::workbench::workload::{GeneratorContext, reads_after_probes};
 
 /// Time without faults after which a node has to serve requests. A high latency extends it.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
@@ -20,12 +20,17 @@ impl Clients {
         let first_fault = windows.first().map_or(Instant::END, |window| window.from);
         let healed = windows.iter().filter_map(|window| window.to).max().unwrap_or(Instant::START);
 
+        // The probes of `lin-kv` run again after its final reads, and the leader can have changed meanwhile.
+        let probes_twice = reads_after_probes(self.workload, &self.settings);
+
         // The index of a node is also the number of its first worker.
         let mut served_before = vec![false; self.settings.nodes];
         let mut served_after = served_before.clone();
         for invocation in &self.operations.history {
             let index = invocation.node - self.settings.first_node;
-            served_before[index] |= invocation.interval.completed < first_fault && is_served(invocation);
+            let is_before =
+                invocation.interval.completed < first_fault && !(invocation.is_final && probes_twice);
+            served_before[index] |= is_before && is_served(invocation);
             served_after[index] = invocation.interval.invoked > healed && is_served(invocation);
         }
 

@@ -25,16 +25,20 @@ while True:
         kind = body['type']
         reply = lambda **fields: send(src, **{'type': kind + '_ok', 'in_reply_to': body['msg_id'], **fields})
         is_electing = has('slow-failover') and me != 'n0' and time.time() - heard < 4
+        if has('changing-leader') and kind == 'read' and body['key'] > 20: logs['has changed'] = []
         if kind == 'init': me, nodes = body['node_id'], body['node_ids']; reply()
         elif kind == 'heartbeat': heard = time.time()
         elif src == 'lin-kv':
             client, request = clients[body['in_reply_to']]
             send(client, **{**body, 'in_reply_to': request})
         elif kind == 'read' and has('hangs') and body['key'] > 20: time.sleep(1e6)
-        elif kind == 'read' and has('refuses-key') and body['key'] > 20: reply(type='error', code=13)
+        elif kind == 'read' and has('refuses-key') and body['key'] == 21: reply(type='error', code=13)
         elif kind == 'read' and has('late-reads') and time.time() < started + 9: reply(type='error', code=11)
         elif kind == 'write' and has('forgets') and body['key'] > 20: reply()
         elif kind != 'echo' and has('leader') and me != 'n1': reply(type='error', code=11)
+        elif has('changing-leader') and (me == 'n1') == bool(logs): reply(type='error', code=11)
+        elif kind == 'write' and has('in-memory'): logs[body['key']] = body['value']; reply()
+        elif kind == 'read' and has('in-memory'): reply(value=logs.get(body['key']))
         elif kind == 'cas' and has('no-cas'): sys.exit(3)
         elif kind == 'read' and has('wrong-read'): reply(value=99)
         elif kind == 'send' and has('slow-start') and time.time() < started + 3: pass
@@ -220,18 +224,24 @@ fn a_search_of_registers_reads_each_written_key_at_the_end() {
 #[test]
 fn final_reads_of_registers_are_repeated_and_count_only_for_the_checker() {
     let Some(root) = with_node("refused") else { return };
-    let operations = r#"[{"at": "0s", "worker": 1, "f": "write", "value": [21, 5]}]"#;
+    let operations = [21, 22]
+        .map(|key| format!(r#"{{"at": "0s", "worker": 1, "f": "write", "value": [{key}, 5]}}"#))
+        .join(",");
     for (keeps_evidence, node, status, part) in [
         (false, "forgets leader", 0, "valid"),
         (true, "forgets leader", 1, "not linearizable"),
         (true, "forgets late-reads", 1, "not linearizable"),
+        (true, "leader", 0, "valid"),
+        (true, "changing-leader", 0, "valid"),
         (true, "late-reads", 0, "valid"),
-        (true, "forgets refuses-key", 0, "no final read of key 21 succeeded"),
+        (true, "refuses-key", 0, "without a successful final read: 1 of 2"),
+        (true, "forgets refuses-key", 1, "not linearizable"),
         (true, "forgets hangs", 1, "unresponsive"),
     ] {
         let fields = format!(r#""nodes": 2, "requires_progress": true, "keeps_evidence": {keeps_evidence}"#);
-        let plan =
-            format!(r#"{{"workload": "lin-kv", "time_limit": "6s", {fields}, "operations": {operations}}}"#);
+        let plan = format!(
+            r#"{{"workload": "lin-kv", "time_limit": "6s", {fields}, "operations": [{operations}]}}"#
+        );
         fs::write(root.join("plan.json"), plan).unwrap();
         let output = run_in(&root, &format!("test --sim --plan plan.json --bin ./node.py -- {node}"), status);
         assert!(output.contains(part), "{node}: {output}");
@@ -297,4 +307,17 @@ fn another_failure_of_simulated_nodes_does_not_replace_the_last_one() {
     run_in(&root, "explore --last --planted", 1);
     let output = run_in(&root, "test --last --planted", 1);
     assert!(output.contains(&format!("repeating store/{}", report.display())), "{output}");
+}
+
+#[test]
+fn the_experiment_compares_no_probes() {
+    let Some(root) = with_node("probes") else { return };
+    let operations = r#"[{"at": "0s", "worker": 0, "f": "write", "value": [21, 5]}, {"at": "1s", "worker": 0, "f": "read", "value": [21, null]}]"#;
+    let fields = r#""workload": "lin-kv", "nodes": 1, "time_limit": "3s", "requires_progress": true, "keeps_evidence": true"#;
+    let plan = format!(r#"{{{fields}, "faults": ["kill n0 at 2s for 0.1s"], "operations": {operations}}}"#);
+    fs::write(root.join("plan.json"), plan).unwrap();
+
+    let output =
+        run_in(&root, "explore --plan plan.json --seeds 1 --shrink 0 --bin ./node.py -- in-memory", 1);
+    assert!(output.contains("` the test is valid") && !output.contains("first difference"), "{output}");
 }
