@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Registers, VALUES, cas, key_and_action, read, write};
+use super::operations::{cas, key_and_action, read, write};
+use super::registers::{Registers, VALUES};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::linearizable::Action;
 use crate::workbench::history::{Invocation, Operation};

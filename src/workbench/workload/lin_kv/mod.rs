@@ -1,16 +1,20 @@
 //! `lin-kv`: linearizable registers with reads, writes and compare-and-set.
 
 mod evidence;
+mod operations;
+mod registers;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde_json::json;
 
 use self::evidence::WithEvidence;
+use self::operations::{key_and_action, register_operation};
+use self::registers::Registers;
 use super::contract::{
-    CallFailure, Client, CompletedTest, Detail, Finding, Generator, GeneratorContext, Headline, Picture,
-    Step, UnknownCause, Workload,
+    CallFailure, Client, CompletedTest, Detail, Finding, Generator, Headline, Picture, Step, UnknownCause,
+    Workload,
 };
 use super::pictures;
 use super::properties::{Form, Initial, Properties};
@@ -161,158 +165,6 @@ impl Workload for LinKv {
 /// Maximum steps of the search for an order of a key's operations. This many steps take some seconds.
 pub(super) const STEPS_MAX: u64 = 100_000_000;
 
-/// Maximum processes of a key. Each process can end with an indeterminate operation, which makes the search harder.
-const PROCESSES_PER_KEY: usize = 20;
-
-/// Values are below this limit. The limit is small, so some `cas` find the value that they expect.
-const VALUES: i64 = 5;
-
-/// Generates operations on one register for each group of clients.
-///
-/// As in Maelstrom, a group has twice as many clients as there are nodes, and half of the clients only read. A third of
-/// the other operations are writes, the rest `cas`. Half of the `cas` expect the newest known value. Until a `cas` has
-/// succeeded, every `cas` expects this value, so that even a short test has a successful `cas`.
-#[derive(Debug)]
-struct Registers {
-    next_key: i64,
-    /// The current key of each group.
-    keys: Vec<Key>,
-    group_size: usize,
-    /// Number of clients of a group that only read. With `None`, half of all operations are reads.
-    readers: Option<usize>,
-    /// Whether a `cas` has succeeded.
-    has_swapped: bool,
-    /// Whether writes replace all `cas` operations.
-    omits_cas: bool,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Key {
-    name: i64,
-    processes: BTreeSet<usize>,
-    /// The value after the last successful operation, if there is one.
-    value: Option<i64>,
-}
-
-impl Key {
-    fn new(name: i64) -> Self {
-        Self { name, ..Self::default() }
-    }
-}
-
-impl Registers {
-    fn new(settings: &Settings) -> Self {
-        let group_size = (2 * settings.nodes).min(settings.workers);
-        let groups = settings.workers.div_ceil(group_size);
-        let has_full_groups = settings.workers.is_multiple_of(2 * settings.nodes);
-        Self {
-            next_key: i64::try_from(groups).unwrap_or(i64::MAX),
-            keys: (0..).take(groups).map(Key::new).collect(),
-            group_size,
-            readers: has_full_groups.then_some(settings.nodes),
-            has_swapped: false,
-            omits_cas: settings.search.omits_cas,
-        }
-    }
-
-    /// Returns the key of a client's group. Replaces the key if this process would exceed its limit of processes.
-    fn key(&mut self, client: usize, process: usize) -> i64 {
-        let group = client / self.group_size;
-        let processes = &self.keys[group].processes;
-        if processes.len() == PROCESSES_PER_KEY.max(self.group_size) && !processes.contains(&process) {
-            self.keys[group] = Key::new(self.new_key());
-        }
-
-        self.keys[group].processes.insert(process);
-        self.keys[group].name
-    }
-
-    const fn new_key(&mut self) -> i64 {
-        self.next_key += 1;
-        self.next_key - 1
-    }
-
-    /// Returns the value that a client's key is known to have, if the test still needs a successful `cas`.
-    fn first_swap_from(&self, client: usize) -> Option<i64> {
-        self.keys[client / self.group_size].value.filter(|_| !self.has_swapped && !self.omits_cas)
-    }
-}
-
-impl Generator for Registers {
-    fn next(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        let key = self.key(client, cx.process);
-        let known = self.keys[client / self.group_size].value;
-        let is_read = match self.readers {
-            Some(readers) => client % self.group_size < readers,
-            None => cx.rng.bool(),
-        };
-
-        // A read also draws these numbers: the history of a seed depends on the number of draws.
-        let mut from = cx.rng.i64(0..VALUES);
-        let to = cx.rng.i64(0..VALUES);
-        if cx.rng.bool() || !self.has_swapped {
-            from = known.unwrap_or(from);
-        }
-        let is_write = cx.rng.u8(0..3) == 0 || known.is_none() || self.omits_cas;
-
-        if is_read {
-            read(key)
-        } else if is_write {
-            write(key, to)
-        } else {
-            cas(key, from, to)
-        }
-    }
-
-    fn completed(&mut self, client: usize, invocation: &Invocation) {
-        let Some(operation) = register_operation(invocation) else { return };
-        if operation.completion != Completion::Ok {
-            return;
-        }
-
-        self.has_swapped |= matches!(operation.action, Action::Cas { .. });
-        let key = &mut self.keys[client / self.group_size];
-        if operation.key == key.name {
-            key.value = match operation.action {
-                Action::Read(value) => value,
-                Action::Write(to) | Action::Cas { to, .. } => Some(to),
-            };
-        }
-    }
-
-    fn probe(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        read(self.key(client, cx.process))
-    }
-}
-
-fn read(key: i64) -> Operation {
-    Operation::new("read", Data::List(vec![key.into(), Data::Null]))
-}
-
-fn write(key: i64, value: i64) -> Operation {
-    Operation::new("write", Data::Ints(vec![key, value]))
-}
-
-fn cas(key: i64, from: i64, to: i64) -> Operation {
-    Operation::new("cas", Data::List(vec![key.into(), Data::Ints(vec![from, to])]))
-}
-
-/// The key and the action of an operation. Its value is `[key, null]`, `[key, value]` or `[key, [from, to]]`.
-fn key_and_action(operation: &Operation) -> Option<(i64, Action)> {
-    let key = operation.value.item(0)?.as_int()?;
-    let argument = operation.value.item(1)?;
-    let action = match (operation.f, &*argument) {
-        ("read", _) => Action::Read(argument.as_int()),
-        ("write", Data::Int(value)) => Action::Write(*value),
-        ("cas", Data::Ints(values)) => {
-            let &[from, to] = &**values else { return None };
-            Action::Cas { from, to }
-        }
-        _ => return None,
-    };
-    Some((key, action))
-}
-
 #[derive(Debug)]
 struct RegisterClient;
 
@@ -353,20 +205,6 @@ impl Client for RegisterClient {
         }
         Step::Done(failure.outcome())
     }
-}
-
-fn register_operation(invocation: &Invocation) -> Option<RegisterOperation> {
-    let (key, mut action) = key_and_action(&invocation.operation)?;
-    if let Action::Read(value) = &mut action {
-        *value = invocation.answer().and_then(|result| result.item(1)?.as_int());
-    }
-    Some(RegisterOperation {
-        key,
-        process: invocation.process as u64,
-        action,
-        interval: invocation.interval,
-        completion: invocation.outcome.completion(),
-    })
 }
 
 /// Whether an operation writes or expects nil. In such a history, a key without a value has the value nil.
@@ -513,55 +351,5 @@ impl Finding for linearizable::LinearizableResults {
             Detail::new("explained", "successful operations", self.explained),
             Detail::new("longest_orders", "", orders),
         ]
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::time::Instant;
-
-    /// The keys and actions of 6,000 operations, each with its client.
-    fn actions(settings: &Settings, process: fn(usize, usize) -> usize) -> Vec<(usize, i64, Action)> {
-        let mut rng = fastrand::Rng::with_seed(1);
-        let mut registers = Registers::new(settings);
-        registers.has_swapped = true;
-        // No `cas` uses this value.
-        registers.keys.iter_mut().for_each(|key| key.value = Some(99));
-        let mut next = |turn: usize| {
-            let client = turn % settings.workers;
-            let process = process(turn, client);
-            let mut cx = GeneratorContext { rng: &mut rng, now: Instant::START, process };
-            let (key, action) = key_and_action(&registers.next(client, &mut cx)).unwrap();
-            (client, key, action)
-        };
-        (0..6_000).map(&mut next).collect()
-    }
-
-    fn count(actions: &[(usize, i64, Action)], is_counted: fn(Action) -> bool) -> usize {
-        actions.iter().filter(|(.., action)| is_counted(*action)).count()
-    }
-
-    #[test]
-    fn half_of_the_clients_of_a_key_only_read() {
-        let settings = Settings { nodes: 3, workers: 12, ..Settings::default() };
-        let actions = actions(&settings, |_, client| client);
-        for &(client, key, action) in &actions {
-            assert_eq!(key, [0, 1][client / 6]);
-            assert_eq!(matches!(action, Action::Read(_)), client % 6 < 3);
-        }
-        let writes = count(&actions, |action| matches!(action, Action::Write(_)));
-        let expecting = count(&actions, |action| matches!(action, Action::Cas { from: 99, .. }));
-        assert!((900..1_100).contains(&writes), "{writes}");
-        assert!((900..1_100).contains(&expecting), "{expecting} of {} cas", 3_000 - writes);
-    }
-
-    #[test]
-    fn a_key_has_twenty_processes() {
-        let settings = Settings { nodes: 1, workers: 2, ..Settings::default() };
-        // Each client continues as another process after 100 operations.
-        let actions = actions(&settings, |turn, client| 2 * (turn / 200) + client);
-        let keys: Vec<i64> = actions.iter().step_by(2_000).map(|&(_, key, _)| key).collect();
-        assert_eq!((keys, actions[1_999].1), (vec![0, 1, 2], 0));
     }
 }
