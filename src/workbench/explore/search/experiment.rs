@@ -59,9 +59,11 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run, has_ti
     let wrong = failed.results.offending(history).first().and_then(|&index| history.get(index));
     let Difference { stream, outputs, .. } = difference;
     let at = outputs[0].unwrap_or(difference.earlier).at;
+    let (time, wrong) =
+        if stream.target == Target::Clients { (at, wrong) } else { (difference.earlier.at, None) };
     // The two runs need not have the same probes.
     let probes = history.iter().chain(valid.world.history()).filter(|invocation| invocation.is_probe);
-    if stream.target != Target::Clients || probes.chain(wrong).all(|later| at < later.interval.invoked) {
+    if probes.chain(wrong).all(|later| time < later.interval.invoked) {
         failed.results.difference = Some((stream.node, at));
         failed.results.experiment.extend(difference.describe());
     }
