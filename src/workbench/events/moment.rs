@@ -71,7 +71,7 @@ impl Moment {
         if let Some(wrong) = focus.operation {
             moment.add_evidence(wrong, world, results);
             let operation = &world.history()[wrong];
-            if operation.is_final && !operation.is_probe && operation.answer().is_some() {
+            if operation.is_final_operation() && operation.answer().is_some() {
                 moment.place = moment.damage(operation, world).unwrap_or(error);
             }
         }

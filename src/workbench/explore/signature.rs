@@ -57,6 +57,7 @@ impl<'a> Signature<'a> {
             Reason::Unavailable => Self::Unavailable,
             Reason::Unmet(requirement, _) => Self::Unmet(*requirement),
             Reason::Undecided
+            | Reason::UnreadKeys(_)
             | Reason::NothingChecked
             | Reason::NotObserved(_)
             | Reason::CutPlan

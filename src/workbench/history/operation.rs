@@ -130,6 +130,11 @@ impl Invocation {
         self.interval.completed < Instant::END
     }
 
+    /// Whether the workload has made the operation for its final phase. A probe at the end of a test is not one.
+    pub(crate) const fn is_final_operation(&self) -> bool {
+        self.is_final && !self.is_probe
+    }
+
     /// The node and the time of the response.
     pub const fn answered(&self) -> Place {
         Place { node: self.node, at: self.interval.completed }

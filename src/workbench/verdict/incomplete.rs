@@ -37,7 +37,7 @@ impl Results {
         self.verdict = if is_invalid { Verdict::Invalid } else { Verdict::Unknown };
         self.logged = Logged::of(world, None, &self.names);
         if is_invalid {
-            self.why = self.find_causes(world);
+            self.why = self.find_causes(world, &self.finding.questions(world.history()));
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::UnknownCause;
+use crate::workbench::workload::{UnknownCause, lin_kv, reads_after_probes};
 use crate::workbench::world::World;
 
 impl Results {
@@ -30,6 +30,9 @@ impl Results {
         if reason::verdict(&self.reasons, purpose) == Verdict::Valid {
             let unmet = requirement::unmet(world, &self.names, self.is_isolated);
             self.reasons.extend(unmet.map(|(requirement, sentence)| Reason::Unmet(requirement, sentence)));
+            if reads_after_probes(world.workload(), world.settings()) {
+                self.reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));
+            }
         }
         self.verdict = reason::verdict(&self.reasons, purpose);
 
@@ -42,8 +45,8 @@ impl Results {
         if self.verdict == Verdict::Invalid {
             let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
             self.losses = faults::losses(world, until);
-            self.why = self.find_causes(world);
             let questions = self.finding.questions(world.history());
+            self.why = self.find_causes(world, &questions);
             self.shows_failed_write = matches!(questions.first(), Some(Question::Denied { .. }));
         } else {
             self.notes.extend(faults::missing_recovery(world));
@@ -79,6 +82,7 @@ impl Results {
             Reason::NoRecovery
             | Reason::Unsupported(_)
             | Reason::Unread(_)
+            | Reason::UnreadKeys(_)
             | Reason::NothingChecked
             | Reason::NoSuccess(_)
             | Reason::NotObserved(_)

@@ -224,7 +224,7 @@ const fn reason_name(reason: &Reason) -> Option<&'static str> {
         Reason::Unresponsive => "unresponsive",
         Reason::NoRecovery => "no-recovery",
         Reason::Unsupported(_) => "not-supported",
-        Reason::Unread(_) => "no-final-read",
+        Reason::Unread(_) | Reason::UnreadKeys(_) => "no-final-read",
         Reason::Undecided => "undecided",
         Reason::NothingChecked => "nothing-checked",
         Reason::NoSuccess(_) => "no-success",

@@ -32,6 +32,7 @@ pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
+use crate::workbench::checker::question::Question;
 use crate::workbench::checker::stats::{self, Excuse};
 use crate::workbench::checker::{Interval, Verdict};
 use crate::workbench::environment::fault::Fault;
@@ -482,14 +483,14 @@ impl Results {
         finding.is_mere_lack() || (!anomalies.is_empty() && anomalies.iter().all(is_transient))
     }
 
-    fn find_causes(&self, world: &World) -> Vec<Why> {
+    fn find_causes(&self, world: &World, questions: &[Question]) -> Vec<Why> {
         if let Some(failure) = &self.failure {
             return Vec::from_iter(why::failed(world, failure, &self.names));
         }
 
         let symptoms = Symptoms {
             unresponsive: &self.silent.iter().map(|silent| (silent.node, silent.since)).collect::<Vec<_>>(),
-            questions: &self.finding.questions(world.history()),
+            questions,
             shown: &self.finding.first_witnesses(world.history()),
         };
         why::find_causes(world, symptoms, &self.names)

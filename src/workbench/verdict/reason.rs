@@ -33,6 +33,8 @@ pub(crate) enum Reason {
     Unavailable,
     /// The test is otherwise valid, but fails a requirement of its exercise, as the sentence explains.
     Unmet(Requirement, String),
+    /// The test is otherwise valid, but its final reads have not checked each written key, as the sentence explains.
+    UnreadKeys(String),
     /// The plan lacks the rest of a test that ended early.
     #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands repeat reports"))]
     CutPlan,
@@ -56,6 +58,7 @@ impl Reason {
             | Self::Unavailable
             | Self::Unmet(..) => Verdict::Invalid,
             Self::Unread(_)
+            | Self::UnreadKeys(_)
             | Self::Undecided
             | Self::NothingChecked
             | Self::NotObserved(_)
@@ -126,6 +129,7 @@ mod tests {
             (Reason::NotObserved("cas".into()), [Unknown, Unknown, Valid]),
             (Reason::Unavailable, [Invalid, Invalid, Invalid]),
             (Reason::Unmet(Requirement::StoresWrites, String::new()), [Invalid, Invalid, Invalid]),
+            (Reason::UnreadKeys(String::new()), [Unknown, Unknown, Unknown]),
             (Reason::CutPlan, [Unknown, Unknown, Unknown]),
             (Reason::RealTime, [Unknown, Unknown, Unknown]),
             (Reason::BusyMachine, [Unknown, Unknown, Unknown]),

@@ -209,6 +209,7 @@ fn cause(results: &Results) -> String {
         },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
         Some(Reason::Unread(kind)) => format!("no final {kind}"),
+        Some(Reason::UnreadKeys(_)) => "unread keys".to_owned(),
         Some(Reason::NotObserved(kind)) => format!("no successful {kind}"),
         Some(Reason::Undecided) => "undecided".to_owned(),
         Some(Reason::NothingChecked) => "nothing checked".to_owned(),

@@ -105,7 +105,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
 
 /// Whether an operation is the final read of a counter. Only [`sum`] can show that an old value explains it.
 fn is_final_sum(evidence: &Evidence<'_>, operation: usize) -> bool {
-    let read = evidence.operation(operation).filter(|read| read.is_final && !read.is_probe);
+    let read = evidence.operation(operation).filter(|read| read.is_final_operation());
     read.and_then(|read| read.answer()?.as_int()).is_some()
 }
 

@@ -7,6 +7,7 @@ use super::registers::{Registers, VALUES};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::linearizable::Action;
 use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::text::format::counted;
 use crate::workbench::workload::contract::{FinalStep, Generator, GeneratorContext};
 
 /// The share of the operations that write a new key. More would leave too few races on the other keys.
@@ -67,7 +68,7 @@ impl Generator for WithEvidence {
         if !matches!(action, Action::Read(_)) && self.written.insert(key) {
             self.unread.push_back(key);
         }
-        if !is_final_read(invocation) {
+        if !invocation.is_final_operation() {
             return;
         }
 
@@ -95,25 +96,21 @@ impl Generator for WithEvidence {
     }
 }
 
-const fn is_final_read(invocation: &Invocation) -> bool {
-    invocation.is_final && !invocation.is_probe
-}
-
-/// Returns a note if the final phase has ended without the value of each written key.
-pub(super) fn unread_keys(history: &[Invocation]) -> Option<String> {
-    history.iter().rfind(|invocation| is_final_read(invocation))?;
+/// Returns a sentence if the final reads have ended without the value of each key that has an acknowledged write.
+pub(crate) fn unread_keys(history: &[Invocation]) -> Option<String> {
+    history.iter().rfind(|invocation| invocation.is_final_operation())?;
     let keys = |is_counted: fn(&Invocation) -> bool| -> BTreeSet<i64> {
-        let counted = history.iter().filter(|invocation| is_counted(invocation));
-        counted.filter_map(|invocation| Some(key_and_action(&invocation.operation)?.0)).collect()
+        let selected =
+            history.iter().filter(|invocation| invocation.answer().is_some() && is_counted(invocation));
+        selected.filter_map(|invocation| Some(key_and_action(&invocation.operation)?.0)).collect()
     };
-    let written = keys(|invocation| invocation.operation.f != "read");
-    let read = keys(|invocation| is_final_read(invocation) && invocation.answer().is_some());
+    let written = keys(|invocation| !invocation.is_probe && invocation.operation.f != "read");
+    let read = keys(Invocation::is_final_operation);
 
-    let unread = written.difference(&read).count();
-    (unread > 0).then(|| {
-        format!(
-            "written keys without a successful final read: {unread} of {}; a lost write may be missed",
-            written.len()
-        )
-    })
+    let first = written.difference(&read).next()?;
+    Some(format!(
+        "no final read succeeded for {} of {}, such as key {first}, so a lost write can be missed",
+        written.difference(&read).count(),
+        counted(written.len(), "written key")
+    ))
 }

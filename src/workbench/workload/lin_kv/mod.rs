@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use self::evidence::WithEvidence;
+pub(crate) use self::evidence::unread_keys;
 use self::operations::{key_and_action, register_operation};
 use self::registers::Registers;
 use super::contract::{
@@ -122,10 +123,6 @@ impl Workload for LinKv {
         Some(
             "the value of a read to be [key, value], with the requested key, and null or an integer of 64 bits",
         )
-    }
-
-    fn notes(&self, history: &[Invocation]) -> Vec<String> {
-        Vec::from_iter(evidence::unread_keys(history))
     }
 
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {

@@ -33,6 +33,7 @@ while True:
             send(client, **{**body, 'in_reply_to': request})
         elif kind == 'read' and has('hangs') and body['key'] > 20: time.sleep(1e6)
         elif kind == 'read' and has('refuses-key') and body['key'] == 21: reply(type='error', code=13)
+        elif kind == 'read' and has('refuses-new-keys') and body['key'] > 20: reply(type='error', code=13)
         elif kind == 'read' and has('late-reads') and time.time() < started + 9: reply(type='error', code=11)
         elif kind == 'write' and has('forgets') and body['key'] > 20: reply()
         elif kind != 'echo' and has('leader') and me != 'n1': reply(type='error', code=11)
@@ -234,7 +235,7 @@ fn final_reads_of_registers_are_repeated_and_count_only_for_the_checker() {
         (true, "leader", 0, "valid"),
         (true, "changing-leader", 0, "valid"),
         (true, "late-reads", 0, "valid"),
-        (true, "refuses-key", 0, "without a successful final read: 1 of 2"),
+        (true, "refuses-key", 2, "no final read succeeded for 1 of 2 written keys, such as key 21"),
         (true, "forgets refuses-key", 1, "not linearizable"),
         (true, "forgets hangs", 1, "unresponsive"),
     ] {
@@ -247,6 +248,14 @@ fn final_reads_of_registers_are_repeated_and_count_only_for_the_checker() {
         assert!(output.contains(part), "{node}: {output}");
         assert!(!output.contains("  read: "), "{node}: {output}");
     }
+}
+
+#[test]
+fn a_search_is_unknown_if_it_cannot_read_the_written_keys() {
+    let Some(root) = with_node("unread-keys") else { return };
+    let flags = "-w lin-kv --node-count 2 --concurrency 4 --rate 50 --time-limit 3 --nemesis none --seeds 1";
+    let output = run_in(&root, &format!("explore {flags} --bin ./node.py -- forgets refuses-new-keys"), 2);
+    assert!(output.contains("unknown: seed 0: no final read succeeded for "), "{output}");
 }
 
 #[test]
