@@ -74,6 +74,9 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
 
     let (verdict, mut conclusion) = merged.conclude();
     let search = Search::parse(&merged.search, line).filter(|_| verdict == Verdict::Valid);
+    if search.as_ref().is_some_and(|(search, _)| search.is_built_in(line)) {
+        print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
+    }
     let unverified = search.and_then(|(search, _)| search.unverified());
     if args.json {
         if let Some(line) = unverified {

@@ -103,7 +103,8 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     if let Some(path) = &args.output.junit {
         let changes = (!search.changes.is_empty()).then(|| format!(" (changed by {})", search.changes));
         let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
-        let outcome = failure.unwrap_or_else(|| junit_outcome(&conclusion));
+        let own_node = search.is_built_in(line).then_some(junit::OWN_NODE);
+        let outcome = junit::with_gaps(failure.unwrap_or_else(|| junit_outcome(&conclusion)), &[own_node]);
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }
     if let Err(error) = &conclusion {

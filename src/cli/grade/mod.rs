@@ -83,7 +83,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
 
     // An error of one output must not prevent the others.
-    let written = write_files(args, &table, &tasks);
+    let written = write_files(args, own, &table, &tasks);
     if args.submissions.is_some() {
         store.note_change();
     }
@@ -112,9 +112,9 @@ fn note_unearned_points(args: &GradeArgs, submissions: &[Submission], tasks: &[C
               working folder, all submissions get the points of one program",
         );
     }
-    for Checked { task, test } in tasks {
-        if let Some(gap) = test.as_ref().and_then(|test| test.gap) {
-            print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", task.name));
+    for checked in tasks {
+        if let Some(gap) = checked.gap() {
+            print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
         }
     }
 }
@@ -204,10 +204,16 @@ fn grade_in_order<'a>(
     });
 }
 
-fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
+fn write_files(
+    args: &GradeArgs,
+    own: OwnNode<'_>,
+    table: &Table<'_>,
+    tasks: &[Checked<'_>],
+) -> io::Result<()> {
     let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
     let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
-    let write_cases = |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
+    let write_cases =
+        |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, own, table, tasks));
     let write_page =
         |_| fs::write(args.page(), page(table, &args.output.store.path)).map_err(with_path(&args.page()));
 

@@ -4,6 +4,8 @@ use serde_json::{Value, json};
 
 use super::args::GradeArgs;
 use super::suite::Checked;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::junit;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
@@ -174,11 +176,17 @@ fn task_json(graded: &Graded<'_>) -> Value {
 }
 
 /// Returns a case for each task of each program. Build servers track a case by its name, which no outcome changes.
-pub(super) fn junit_cases(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> Vec<Case> {
+pub(super) fn junit_cases(
+    args: &GradeArgs,
+    own: OwnNode<'_>,
+    table: &Table<'_>,
+    tasks: &[Checked<'_>],
+) -> Vec<Case> {
+    let own_node = (args.bin.is_none() && own.only.is_none()).then_some(junit::OWN_NODE);
     let mut cases = Vec::new();
     for row in &table.rows {
         let submission = if args.submissions.is_some() { format!("{}: ", row.name) } else { String::new() };
-        for (graded, Checked { task, test }) in row.tasks.iter().zip(tasks) {
+        for (graded, checked @ Checked { task, test }) in row.tasks.iter().zip(tasks) {
             let mut tested = vec![graded.program.clone()];
             tested.extend(test.as_ref().and_then(|test| seed_range(&test.seeds)));
             let tested = if args.output.junit_stable_names {
@@ -187,7 +195,14 @@ pub(super) fn junit_cases(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<
                 format!(" ({})", tested.join(", "))
             };
             let name = format!("{submission}{}: {}{tested}", task.name, task.about);
-            cases.push(Case { name, took: graded.took, outcome: with_command(graded) });
+            let is_shortened = test.as_ref().is_some_and(|test| test.is_shortened);
+            let gaps =
+                [own_node, checked.gap(), is_shortened.then_some("--seeds leaves out tests of the task")];
+            cases.push(Case {
+                name,
+                took: graded.took,
+                outcome: junit::with_gaps(with_command(graded), &gaps),
+            });
         }
     }
     cases

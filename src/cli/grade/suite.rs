@@ -7,7 +7,7 @@ use super::test::Test;
 use crate::cli::input::{line_at, read_text};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::print::terminal::invalid;
-use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
+use crate::workbench::grade::{BUILT_IN, Conversation, Suite, SuiteError, Task};
 use crate::workbench::text::file_error::toml_error;
 
 const SUITE_MEBIBYTES_MAX: usize = 4;
@@ -16,6 +16,17 @@ const SUITE_MEBIBYTES_MAX: usize = 4;
 pub(super) struct Checked<'a> {
     pub(super) task: &'a Task,
     pub(super) test: Option<Test>,
+}
+
+impl Checked<'_> {
+    /// Returns why a wrong program can pass the task.
+    pub(super) fn gap(&self) -> Option<&'static str> {
+        let is_unchecked = !self.task.conversations.iter().all(Conversation::checks_output);
+        self.test
+            .as_ref()
+            .and_then(|test| test.gap)
+            .or_else(|| is_unchecked.then_some("a conversation checks no output"))
+    }
 }
 
 /// Returns a built-in suite, or the suite in a file.

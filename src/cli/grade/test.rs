@@ -14,7 +14,6 @@ use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
-use crate::workbench::world::plan::Plan;
 
 /// By default, a test can take this real time plus [`TIMEOUT_FACTOR`] times its time limit and its `--init-timeout`.
 const TIMEOUT_BASE: Duration = Duration::from_secs(600);
@@ -48,9 +47,9 @@ impl Test {
             }
         }
 
-        let plan = Job::new(flags.clone(), line)?.plan;
-        let gap = gap(&plan);
-        let world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
+        let job = Job::new(flags.clone(), line)?;
+        let gap = job.gap();
+        let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
 
@@ -97,15 +96,6 @@ impl Test {
         }
         Job::new(self.flags.chain(&line.flags.only(&["--bin"])), line)?.check()
     }
-}
-
-fn gap(plan: &Plan) -> Option<&'static str> {
-    let settings = &plan.settings;
-    if plan.operations.as_ref().map_or(settings.rate == Some(0.0), Vec::is_empty) {
-        return Some("its test has no operation");
-    }
-    let is_late = settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit);
-    is_late.then_some("a fault is planned after the time limit")
 }
 
 fn check_limits(task: &Task, world: &World) -> io::Result<()> {

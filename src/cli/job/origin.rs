@@ -112,6 +112,11 @@ impl Origin {
         self.outcome.reduced
     }
 
+    /// Whether the test ran a plan, which can be a reduced one.
+    pub(in crate::cli) fn has_repeated_a_plan(&self) -> bool {
+        self.outcome.flags.iter().any(|word| word == "--plan" || word.starts_with("--plan="))
+    }
+
     pub(in crate::cli) const fn was_virtual(&self) -> bool {
         self.subject.is_virtual
     }

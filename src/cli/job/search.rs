@@ -81,6 +81,9 @@ impl Search {
             let (args, _) = line.parse(flags.words())?;
             return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
         }
+        if let Some(folder) = args.regressions.as_deref().filter(|_| args.job.plan.is_none()) {
+            slips::check_regressions(folder, line);
+        }
         if let Some(reason) =
             args.job.plan.as_deref().and_then(Origin::read).and_then(|origin| origin.outcome.task_failure)
         {
@@ -114,6 +117,11 @@ impl Search {
     pub(in crate::cli) fn unverified(&self) -> Option<String> {
         let task = self.task.as_ref().filter(|_| !self.changes.is_empty())?;
         Some(format!("task {}: not verified: the task is changed by {}", task.name, self.changes))
+    }
+
+    /// Whether the nodes are those of `messenger`, and not a user's.
+    pub(in crate::cli) const fn is_built_in(&self, line: &CommandLine<'_>) -> bool {
+        self.args.job.bin.is_none() && line.own.only.is_none()
     }
 
     /// Whether `--plan` names the plan of a test that ended early.

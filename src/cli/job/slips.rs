@@ -2,10 +2,12 @@
 
 use std::ffi::OsStr;
 use std::io;
+use std::path::Path;
 
 use super::command_line::CommandLine;
 use super::flags::values_of;
 use super::options::JobArgs;
+use super::project::REGRESSIONS;
 use super::task;
 use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
@@ -49,6 +51,17 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Notes a missing folder of `--regressions`. A project lacks its default folder until the first failure.
+pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) {
+    let is_default = folder.ends_with(REGRESSIONS) && values_of("--regressions", &line.typed).is_empty();
+    if !is_default && !folder.exists() {
+        let folder = quoted(folder.as_os_str());
+        print_note(&format_args!(
+            "--regressions {folder}: there is no such folder yet, so no saved plan runs"
+        ));
+    }
 }
 
 /// Refuses a word that lacks its option. With a typed `--bin`, words are arguments for the nodes, as in Maelstrom.

@@ -95,6 +95,16 @@ impl<'a> Job<'a> {
         program.check()
     }
 
+    /// Returns why a wrong node can pass the tests, as far as their plan shows it.
+    pub(in crate::cli) fn gap(&self) -> Option<&'static str> {
+        let Plan { settings, operations, .. } = &self.plan;
+        if operations.as_ref().map_or(settings.rate == Some(0.0), Vec::is_empty) {
+            return Some("the test has no operation");
+        }
+        let is_late = settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit);
+        is_late.then_some("a fault is planned after the time limit")
+    }
+
     /// Returns the plan of each test.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
         (0..self.count).map(|number| {

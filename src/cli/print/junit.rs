@@ -9,6 +9,9 @@ use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::line::{Kind, Line};
 
+/// The gap of each command that has not tested a user's program.
+pub(in crate::cli) const OWN_NODE: &str = "the nodes are messenger's own; use --bin to test yours";
+
 pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
     fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
 }
@@ -16,6 +19,12 @@ pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Res
 /// Returns the case of something that could not run.
 pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
     Case { name: name.to_owned(), took: Duration::ZERO, outcome: CaseOutcome::Error(error.to_string()) }
+}
+
+/// Adds to a pass the reasons why it shows little about the user's program.
+pub(in crate::cli) fn with_gaps(outcome: CaseOutcome, gaps: &[Option<&str>]) -> CaseOutcome {
+    let lines: Vec<_> = gaps.iter().flatten().map(|gap| format!("not verified: {gap}")).collect();
+    if outcome.is_passed() && !lines.is_empty() { CaseOutcome::Unverified(lines.join("\n")) } else { outcome }
 }
 
 /// Returns the result of a test, with its first reason and its next step. `footer` follows them.

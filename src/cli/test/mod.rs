@@ -21,7 +21,6 @@ use super::print::text::Text;
 use super::store::clean;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
-use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::text::format::counted;
 
 /// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
@@ -99,7 +98,7 @@ const fn whose(job: &Job<'_>) -> &'static str {
 /// Runs a job that can have the rules of a task, but is not all of it.
 fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
-    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0) {
+    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0 && runner.unverified == 0) {
         runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;
     }
     Ok(status)
@@ -123,11 +122,9 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
         failed.extend((status != 0).then(|| format!("  not valid: {}", file.display())));
     }
 
-    let unverified =
-        runner.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Unverified(_))).count();
     let whose = jobs.first().map_or("", |(_, job)| whose(job));
-    let remark = (unverified > 0 && failed.is_empty())
-        .then(|| format!("; not verified: {}", counted(unverified, "test")));
+    let remark = (runner.unverified > 0 && failed.is_empty())
+        .then(|| format!("; not verified: {}", counted(runner.unverified, "test")));
     let (passed, plans) = (jobs.len() - failed.len(), counted(jobs.len(), "plan"));
     runner.announce(&format!("{passed} of {plans} passed{whose}{}", remark.unwrap_or_default()))?;
     failed.iter().try_for_each(|line| runner.announce(line))?;

@@ -22,7 +22,7 @@ use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
-use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::report::junit::Case;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::line::Kind;
@@ -40,6 +40,8 @@ pub(super) struct Runner<'a> {
     pub(super) store: Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
+    /// The number of tests whose last line is `not verified`.
+    pub(super) unverified: usize,
 }
 
 /// A test that has ended.
@@ -51,12 +53,12 @@ struct Ended {
     /// Whether a node has exited, or has failed before its response to `init`.
     has_crashed: bool,
     /// Why the test shows nothing, although it has passed.
-    unverified: Option<&'static str>,
+    unverified: Option<String>,
 }
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new() }
+        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), unverified: 0 }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -76,7 +78,8 @@ impl<'a> Runner<'a> {
 
             let ended = self.run_test(job, &subject, plan)?;
             self.cases.push(self.case(job, &ended, started.elapsed()));
-            if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() {
+            self.unverified += usize::from(ended.unverified.is_some());
+            if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && ended.unverified.is_none() {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 check_signal()?;
                 continue;
@@ -145,6 +148,7 @@ impl<'a> Runner<'a> {
     /// Prints a test, and returns its exit status.
     fn conclude(&self, job: &Job<'_>, ended: Ended) -> io::Result<u8> {
         let Ended { mut outcome, folder, written, has_crashed, unverified } = ended;
+        let unverified = unverified.map(|reason| format!("not verified: {reason}"));
         let is_complete = outcome.verdict != Status::Incomplete;
         // A signal that the report does not name is an error. The last line must not state a success then.
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
@@ -159,8 +163,8 @@ impl<'a> Runner<'a> {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
             // A task can require more than a valid test, and has its own last line.
-            let last_line = (has_last_line && job.task.is_none())
-                .then(|| unverified.unwrap_or_else(|| last_line(outcome.verdict.verdict())));
+            let of_verdict = job.task.is_none().then(|| last_line(outcome.verdict.verdict()));
+            let last_line = unverified.as_deref().or(of_verdict).filter(|_| has_last_line);
             print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), last_line))?;
         }
         if let Err(error) = written {
@@ -168,8 +172,12 @@ impl<'a> Runner<'a> {
             return Ok(NO_VERDICT);
         }
         late_signal?;
-        if self.args.last && outcome.is_passed() && job.origin.as_ref().is_some_and(Origin::is_reduced) {
-            print_note(&"only the reduced test has passed: search again for other failures");
+        if let Some(origin) = job.origin.as_ref().filter(|_| self.args.last && outcome.is_passed()) {
+            if origin.is_reduced() {
+                print_note(&"only the reduced test has passed: search again for other failures");
+            } else if origin.has_repeated_a_plan() {
+                print_note(&"only one plan has passed: search again for other failures");
+            }
         }
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
     }
@@ -232,11 +240,9 @@ impl<'a> Runner<'a> {
         } else {
             (format!("{subject} with seed {seed}"), None)
         };
-        let outcome = match ended.unverified {
-            Some(line) => CaseOutcome::Unverified(line.to_owned()),
-            None => junit::outcome(outcome, footer),
-        };
-        Case { name, took, outcome }
+        let own_node = job.program.is_built_in().then_some(junit::OWN_NODE);
+        let gaps = [own_node, ended.unverified.as_deref().or_else(|| job.gap())];
+        Case { name, took, outcome: junit::with_gaps(junit::outcome(outcome, footer), &gaps) }
     }
 
     /// Returns `None` if the output has its full form.

@@ -392,6 +392,12 @@ impl Script {
 }
 
 impl Conversation {
+    /// Whether the script has a step that a wrong output fails.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn checks_output(&self) -> bool {
+        self.script.0.iter().any(|step| !matches!(step, Step::Send(_) | Step::Eof))
+    }
+
     /// Runs the conversation with a new process. `timeout` is the time limit for each line. `is_stopped` ends all waits.
     ///
     /// # Errors

@@ -30,6 +30,7 @@ use self::pictures::Pictures;
 pub use self::recordings::write_recordings;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::text::format::printable;
+use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::{Judgement, Results};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -59,7 +60,7 @@ pub(crate) fn write_recorded_with(
     names: &Names,
     prepare: impl Fn(&str) -> io::Result<()>,
 ) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
+    fs::create_dir_all(folder).map_err(with_path(folder))?;
 
     let judgement = judgement.renamed(history, workload, names);
     let json = format!("{:#}\n", judgement.json());

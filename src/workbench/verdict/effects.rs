@@ -34,6 +34,13 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
     })
 }
 
+/// Returns a kind of fault that a test has requested in vain. A kill is an effect, also if the node loses no data.
+#[cfg(all(unix, feature = "cli"))]
+pub(super) fn idle_kind(world: &World) -> Option<Fault> {
+    let is_idle = |kind: &KindEffect| if kind.fault.kills() { kind.count == 0 } else { kind.effect == 0 };
+    by_kind(world).find(is_idle).map(|kind| kind.fault)
+}
+
 /// `partition (2 times): dropped 14 messages`.
 impl fmt::Display for KindEffect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -28,16 +28,22 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
 
-/// Returns why a valid test of a short plan shows nothing about its operations. A crash at the start is reduced to a plan
-/// without any.
+/// Returns why a valid test of a short or saved plan does not show that its failure is mended. A crash at the start is
+/// reduced to a plan without operations.
 #[cfg(all(unix, feature = "cli"))]
-pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<&'static str> {
+pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<String> {
+    let is_short = planned_operations <= OPERATIONS_MAX;
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
-    match planned_operations {
-        0 => Some("not verified: the nodes run, but the plan has no operation"),
-        count if count > OPERATIONS_MAX => None,
-        count if started().count() < count => Some("not verified: an operation of the plan did not start"),
-        _ => (!started().any(has_result)).then_some("not verified: no operation of the plan succeeded"),
+    if planned_operations == 0 {
+        Some("the nodes run, but the plan has no operation".to_owned())
+    } else if is_short && started().count() < planned_operations {
+        Some("an operation of the plan did not start".to_owned())
+    } else if is_short && !started().any(has_result) {
+        Some("no operation of the plan succeeded".to_owned())
+    } else {
+        let idle = super::effects::idle_kind(world)
+            .filter(|_| is_short || world.settings().search.requires_progress);
+        idle.map(|fault| format!("the fault `{}` had no effect", fault.name()))
     }
 }
 

@@ -251,6 +251,93 @@ fn a_short_plan_is_not_verified_unless_its_operations_run() {
 }
 
 #[test]
+fn a_plan_is_not_verified_unless_its_faults_have_an_effect() {
+    let Some(root) = with_node("idle-fault") else { return };
+    let echo = r#""operations": [{"at": "0s", "worker": 0, "f": "echo", "value": "a"}]"#;
+    for (fault, is_verified) in [
+        ("partition n0|n1 at 0s for 1s", false),
+        ("pause n1 at 5s for 1s", false),
+        ("pause n1 at 0s for 1s", true),
+        ("power-loss n1 at 0s for 1s", true),
+    ] {
+        let plan = format!(
+            r#"{{"workload": "echo", "nodes": 2, "time_limit": "2s", "faults": ["{fault}"], {echo}}}"#
+        );
+        fs::write(root.join("plan.json"), plan).unwrap();
+        for task in ["", " --task 1"] {
+            let output = run_in(&root, &format!("test --sim --plan plan.json --bin ./node.py{task}"), 0);
+            assert_eq!(!output.contains("\nnot verified: the fault `"), is_verified, "{output}");
+        }
+    }
+}
+
+#[test]
+fn junit_says_why_a_pass_does_not_verify_the_users_node() {
+    let Some(root) = with_node("junit-gaps") else { return };
+    let own = Some("the nodes are messenger's own");
+    for (command, gap) in [
+        (TEST.to_owned(), None),
+        (format!("{TEST} --rate 0"), Some("the test has no operation")),
+        ("test -w echo --time-limit 1 --sim".to_owned(), own),
+        (EXPLORE.to_owned(), None),
+        ("explore -w echo --seeds 1".to_owned(), own),
+        ("grade gossip-glomers --task 1 --sim".to_owned(), own),
+        ("grade gossip-glomers --task 1 --sim --bin ./node.py".to_owned(), None),
+        (
+            "grade gossip-glomers --task 1 --sim --bin ./node.py --seeds 1".to_owned(),
+            Some("--seeds leaves out"),
+        ),
+    ] {
+        run_in(&root, &format!("{command} --junit j.xml"), 0);
+        let xml = fs::read_to_string(root.join("j.xml")).unwrap().replace("&#39;", "'");
+        let remark = xml.split_once("<system-out>not verified: ").map(|(_, remark)| remark);
+        assert_eq!(remark.is_some(), gap.is_some(), "{command}: {xml}");
+        assert!(remark.unwrap_or_default().starts_with(gap.unwrap_or_default()), "{command}: {xml}");
+    }
+}
+
+#[test]
+fn a_search_notes_a_missing_folder_of_saved_plans() {
+    let Some(root) = with_node("missing-folder") else { return };
+    assert_has(&run_in(&root, EXPLORE, 0), "--regressions saved: there is no such folder");
+    fs::create_dir(root.join("saved")).unwrap();
+    assert!(!run_in(&root, EXPLORE, 0).contains("no such folder"));
+
+    fs::write(root.join("messenger.toml"), "bin = 'node.py'").unwrap();
+    assert!(!run_in(&root, "explore -w echo --nemesis none --seeds 1", 0).contains("no such folder"));
+}
+
+#[test]
+fn merge_notes_a_search_without_a_program() {
+    let Some(root) = with_node("merged-own") else { return };
+    for (bin, is_noted) in [("", true), (" --bin ./node.py", false)] {
+        run_in(&root, &format!("explore -w echo --nemesis none --seeds 1 --summary s.json{bin}"), 0);
+        assert_eq!(run_in(&root, "merge s.json", 0).contains("the search has no --bin"), is_noted);
+    }
+}
+
+#[test]
+fn last_says_that_only_a_plan_has_passed() {
+    let Some(root) = with_node("last-plan") else { return };
+    run_in(&root, &format!("{TEST} -- wrong"), 1);
+    assert!(!run_in(&root, LAST, 0).contains("search again for other failures"));
+
+    run_in(&root, &format!("{EXPLORE} -- wrong"), 1);
+    run_in(&root, "test --sim --plan saved --bin ./node.py -- wrong", 1);
+    assert_has(&run_in(&root, LAST, 0), "only one plan has passed: search again");
+}
+
+#[test]
+fn a_grade_notes_a_conversation_that_checks_no_output() {
+    let root = folder("idle-conversation");
+    for (script, is_noted) in [("-> {}\neof", true), ("-> {}\n<- {}", false)] {
+        let task = format!("[[task]]\nname = 'a'\nabout = 'a'\n[[task.conversation]]\nscript = {script:?}");
+        fs::write(root.join("suite.toml"), format!("about = 'a'\n{task}")).unwrap();
+        assert_eq!(run_in(&root, "grade suite.toml --bin cat", 0).contains("checks no output"), is_noted);
+    }
+}
+
+#[test]
 fn bin_with_the_program_of_the_project_notes_the_skipped_build() {
     let Some(root) = with_node("skipped-build") else { return };
     fs::write(root.join("messenger.toml"), "bin = 'node.py'\nbuild = 'false'").unwrap();

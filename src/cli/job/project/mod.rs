@@ -24,7 +24,7 @@ use crate::cli::print::text::Text;
 use crate::workbench::traced;
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
-const REGRESSIONS: &str = "regressions";
+pub(super) const REGRESSIONS: &str = "regressions";
 
 /// What a command needs from the file apart from flags.
 #[derive(Default)]
