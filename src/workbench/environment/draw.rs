@@ -177,7 +177,7 @@ impl Draw<'_> {
 
     /// Draws a number of nodes as Jepsen does: any number, one, less than a third, a minority, a majority or all.
     fn count(&mut self) -> usize {
-        if self.options.scenario == Scenario::StaleLeader {
+        if matches!(self.options.scenario, Scenario::StaleLeader | Scenario::ClockJumps) {
             return 1;
         }
 
@@ -272,6 +272,7 @@ impl Pace {
             (Scenario::ExpiredCalls, Fault::Pause) => (&[3_000], &[500]),
             (Scenario::ExpiredCalls, _) => (&[600], &[100]),
             (Scenario::StaleLeader, Fault::Pause) => (&[1_500, 3_000], &[1_000]),
+            (Scenario::ClockJumps, _) => (&[600], &[200]),
             (_, Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss) => {
                 (&[2, 2, 300, 2_000], &[400, 1_000, 3_000])
             }

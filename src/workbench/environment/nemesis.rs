@@ -402,6 +402,7 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
         Scenario::Mixed
         | Scenario::FewOperations
         | Scenario::StaleLeader
+        | Scenario::ClockJumps
         | Scenario::ExpiredCalls
         | Scenario::Contention => {}
         Scenario::Takeovers | Scenario::LateCopies | Scenario::Handover | Scenario::EvenSplit => {

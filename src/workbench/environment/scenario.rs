@@ -32,6 +32,9 @@ pub(crate) enum Scenario {
     /// One node at a time is paused or has a wrong clock, and operations are many, so a deposed leader gets requests.
     /// This finds a lease that outlasts its holder.
     StaleLeader,
+    /// The clock of one node at a time jumps, while no other fault stops a leader, and messages are quick.
+    /// This finds a lease that another node takes over too early.
+    ClockJumps,
     /// Nodes are paused while they wait for calls, and their threads stall when they resume. So a timeout can overtake the
     /// response that has arrived meanwhile.
     ExpiredCalls,
@@ -51,7 +54,8 @@ impl Scenario {
         (Self::Handover, 3),
         (Self::EvenSplit, 2),
         (Self::RestartingBridge, 5),
-        (Self::StaleLeader, 3),
+        (Self::StaleLeader, 2),
+        (Self::ClockJumps, 1),
     ];
 
     /// For logs and transactions, which can have a leader, but are often kept in a service that no partition reaches.
@@ -77,7 +81,13 @@ impl Scenario {
         Rng::with_seed(mix(seed / size)).shuffle(&mut cards);
 
         let scenario = cards[usize::try_from(seed % size).expect("a deck is small")];
-        if scenario.is_possible(kinds) { scenario } else { Self::Mixed }
+        // Both scenarios test leases.
+        let substitute = (scenario == Self::ClockJumps).then_some(Self::StaleLeader);
+        [scenario]
+            .into_iter()
+            .chain(substitute)
+            .find(|scenario| scenario.is_possible(kinds))
+            .unwrap_or(Self::Mixed)
     }
 
     fn is_possible(self, kinds: &[Fault]) -> bool {
@@ -89,6 +99,7 @@ impl Scenario {
             Self::Handover => has(Fault::Partition) && (has(Fault::Loss) || has(Fault::Reorder)),
             Self::RestartingBridge => has(Fault::Partition) && kinds.iter().any(|kind| kind.kills()),
             Self::StaleLeader | Self::ExpiredCalls => has(Fault::Pause),
+            Self::ClockJumps => has(Fault::Clock),
         }
     }
 
@@ -118,6 +129,7 @@ impl Scenario {
             | (Self::LateCopies, Fault::Partition | Fault::Duplicate)
             | (Self::Handover, Fault::Partition | Fault::Loss | Fault::Reorder)
             | (Self::StaleLeader, Fault::Pause)
+            | (Self::ClockJumps, Fault::Clock)
             | (Self::ExpiredCalls, Fault::Pause | Fault::Stall)
             | (Self::Contention, Fault::Stall) => 1.0,
             (Self::Takeovers, Fault::Duplicate) => 0.6,
@@ -125,5 +137,23 @@ impl Scenario {
             (Self::StaleLeader, Fault::Clock | Fault::Stall) => 0.5,
             _ => 0.0,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deck_has_clock_jumps_alone_or_else_another_stale_leader() {
+        let count = |kinds: &[Fault], scenario| {
+            (0..25).filter(|&seed| Scenario::draw(seed, Scenario::WITH_LEADER, kinds) == scenario).count()
+        };
+        let counts =
+            |kinds| [Scenario::ClockJumps, Scenario::StaleLeader].map(|scenario| count(kinds, scenario));
+        assert_eq!(counts(&[Fault::Pause, Fault::Clock]), [1, 2]);
+        assert_eq!(counts(&[Fault::Pause]), [0, 3]);
+        assert_eq!(counts(&[Fault::Loss]), [0, 0]);
+        assert_eq!(Scenario::ClockJumps.kinds(Fault::EVERY, &mut Rng::with_seed(1)), [Fault::Clock]);
     }
 }

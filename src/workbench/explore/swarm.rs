@@ -254,6 +254,13 @@ impl Choices {
                 operations: 200.0..=400.0,
                 latencies: &[10, 30, 100],
             },
+            Scenario::ClockJumps => Self {
+                nodes: &[3, 5],
+                clients_per_node: &[3, 6],
+                seconds: &[4, 6],
+                operations: 300.0..=500.0,
+                latencies: &[0, 1, 10],
+            },
             Scenario::ExpiredCalls => Self {
                 nodes: &[2, 3],
                 clients_per_node: &[6],
