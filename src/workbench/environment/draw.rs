@@ -32,6 +32,9 @@ const SHORT_STALL: u64 = 5;
 const OFFSETS: [i64; 4] = [30, 300, 1_500, 10_000];
 const DRIFTS: [f64; 2] = [0.1, 1.0];
 
+/// The offsets in [`Scenario::ClockJumps`]: longer than the usual margin of a lease.
+const JUMPS: [i64; 2] = [1_500, 10_000];
+
 /// Maximum calls that change files between the start of a crash and the crash.
 const WRITES_MAX: u32 = 6;
 
@@ -223,10 +226,12 @@ impl Draw<'_> {
 
     fn skew(&mut self) -> Skew {
         let sign: i8 = self.one_of([-1, 1]);
-        if self.rng.u8(..4) == 0 {
+        let is_jump = self.options.scenario == Scenario::ClockJumps;
+        if !is_jump && self.rng.u8(..4) == 0 {
             Skew::Drift { percent: f64::from(sign) * self.one_of(DRIFTS) }
         } else {
-            let millis = self.one_of(OFFSETS) * i64::from(self.options.time_scale.0);
+            let offset = if is_jump { self.one_of(JUMPS) } else { self.one_of(OFFSETS) };
+            let millis = offset * i64::from(self.options.time_scale.0);
             Skew::Offset { micros: i64::from(sign) * millis * 1_000 }
         }
     }
@@ -272,7 +277,7 @@ impl Pace {
             (Scenario::ExpiredCalls, Fault::Pause) => (&[3_000], &[500]),
             (Scenario::ExpiredCalls, _) => (&[600], &[100]),
             (Scenario::StaleLeader, Fault::Pause) => (&[1_500, 3_000], &[1_000]),
-            (Scenario::ClockJumps, _) => (&[600], &[200]),
+            (Scenario::ClockJumps, _) => (&[1_500], &[200]),
             (_, Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss) => {
                 (&[2, 2, 300, 2_000], &[400, 1_000, 3_000])
             }

@@ -255,11 +255,11 @@ impl Choices {
                 latencies: &[10, 30, 100],
             },
             Scenario::ClockJumps => Self {
-                nodes: &[3, 5],
-                clients_per_node: &[3, 6],
-                seconds: &[4, 6],
-                operations: 300.0..=500.0,
-                latencies: &[0, 1, 10],
+                nodes: &[3],
+                clients_per_node: &[2, 6],
+                seconds: &[6],
+                operations: 400.0..=600.0,
+                latencies: &[10],
             },
             Scenario::ExpiredCalls => Self {
                 nodes: &[2, 3],
