@@ -246,7 +246,7 @@ impl Writer<'_> {
                     self.lines.add(Kind::Detail, sentences);
                 }
                 Reason::Unmet(_, sentence) | Reason::UnreadKeys(sentence) => {
-                    self.lines.add(kind(Kind::Finding), [sentence])
+                    self.lines.add(kind(Kind::Finding), [sentence]);
                 }
                 Reason::CutPlan => self.lines.add(kind(Kind::Finding), [CUT_PLAN]),
                 Reason::Anomaly

@@ -7,7 +7,7 @@ use super::registers::{Registers, VALUES};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::linearizable::Action;
 use crate::workbench::history::{Invocation, Operation};
-use crate::workbench::text::format::counted;
+use crate::workbench::text::format::share;
 use crate::workbench::workload::contract::{FinalStep, Generator, GeneratorContext};
 
 /// The share of the operations that write a new key. More would leave too few races on the other keys.
@@ -108,9 +108,6 @@ pub(crate) fn unread_keys(history: &[Invocation]) -> Option<String> {
     let read = keys(Invocation::is_final_operation);
 
     let first = written.difference(&read).next()?;
-    Some(format!(
-        "no final read succeeded for {} of {}, such as key {first}, so a lost write can be missed",
-        written.difference(&read).count(),
-        counted(written.len(), "written key")
-    ))
+    let unread = share(written.difference(&read).count(), written.len(), "written key");
+    Some(format!("no final read succeeded for {unread}, such as key {first}, so a lost write can be missed"))
 }

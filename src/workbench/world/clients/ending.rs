@@ -5,7 +5,7 @@ use super::{ClientEvent, Clients, Cluster, Phase, Worker};
 use crate::time::Duration;
 use crate::workbench::workload::{FinalStep, GeneratorContext, reads_after_probes};
 
-/// Maximum time of the final reads that follow the probes.
+/// The final reads that follow the probes end after this time without a success. A long test has many keys.
 const FINAL_READS_MAX: Duration = Duration::from_secs(60);
 
 impl Clients {
@@ -83,7 +83,24 @@ impl Clients {
         }
     }
 
-    pub(super) fn end_final_phase(&mut self, cluster: &mut Cluster) {
+    /// Ends the final phase at its time limit, unless reads that follow the probes still succeed.
+    pub(super) fn reach_final_time_limit(&mut self, cluster: &mut Cluster) {
+        let mut newest_first = self.operations.history.iter().rev();
+        let success =
+            newest_first.find(|invocation| invocation.is_final_operation() && invocation.answer().is_some());
+        match success.map(|read| read.interval.completed + self.settings.stretched(FINAL_READS_MAX)) {
+            Some(end)
+                if end > cluster.now
+                    && self.phase == Phase::Final
+                    && reads_after_probes(self.workload, &self.settings) =>
+            {
+                cluster.schedule(end, ClientEvent::FinalTimeLimit);
+            }
+            _ => self.end_final_phase(cluster),
+        }
+    }
+
+    fn end_final_phase(&mut self, cluster: &mut Cluster) {
         for worker in &mut self.workers {
             worker.is_done = true;
         }

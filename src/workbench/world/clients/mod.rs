@@ -230,7 +230,7 @@ impl Clients {
             ClientEvent::TimeLimit => self.end_operations(cluster),
             ClientEvent::Recovered => self.start_final_phase(cluster),
             ClientEvent::FinalStep(worker) => self.take_final_step(cluster, worker),
-            ClientEvent::FinalTimeLimit => self.end_final_phase(cluster),
+            ClientEvent::FinalTimeLimit => self.reach_final_time_limit(cluster),
             ClientEvent::Probe(worker) => self.probe(cluster, worker),
         }
     }

@@ -259,6 +259,12 @@ fn a_search_is_unknown_if_it_cannot_read_the_written_keys() {
 }
 
 #[test]
+fn final_reads_of_registers_continue_while_they_succeed() {
+    let flags = "--nemesis none --node-count 3 --concurrency 6 --latency 100 --rate 50 --time-limit 300";
+    run_in(&folder("many-keys"), &format!("explore -w lin-kv --seeds 1 {flags}"), 0);
+}
+
+#[test]
 fn values_of_registers_are_unique_in_a_search() {
     let root = folder("unique");
     let plan = r#"{"workload": "lin-kv", "rate": 100, "time_limit": "5s", "keeps_evidence": true}"#;
