@@ -69,6 +69,12 @@ pub(super) fn crossing(findings: &Findings) -> Option<String> {
     Some(format!("  {}", findings.crossing.as_ref()?))
 }
 
+/// Returns the line about the seeds in which a node had no client.
+pub(super) fn without_clients(findings: &Findings) -> Option<String> {
+    let seeds = Some(findings.without_clients).filter(|&seeds| seeds > 0)?;
+    Some(format!("  {} had fewer clients than nodes, so some nodes got no request", counted(seeds, "seed")))
+}
+
 /// Lists the kinds of failures, the most frequent first.
 pub(super) fn failures(findings: &Findings) -> Vec<String> {
     let failures = &findings.failures;

@@ -189,6 +189,7 @@ impl Merged {
         lines.extend(lines::sometimes(&self.findings));
         lines.extend(lines::outside_peers(&self.findings));
         lines.extend(lines::crossing(&self.findings));
+        lines.extend(lines::without_clients(&self.findings));
         lines.extend(lines::unknown(unknown));
 
         lines.extend(self.missing().map(|parts| format!("missing shards: {parts}")));

@@ -104,7 +104,10 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         let changes = (!search.changes.is_empty()).then(|| format!(" (changed by {})", search.changes));
         let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
         let own_node = search.is_built_in(line).then_some(junit::OWN_NODE);
-        let outcome = junit::with_gaps(failure.unwrap_or_else(|| junit_outcome(&conclusion)), &[own_node]);
+        let outcome = junit::with_gaps(
+            failure.unwrap_or_else(|| junit_outcome(&conclusion)),
+            &[own_node, search.gap().as_deref()],
+        );
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }
     if let Err(error) = &conclusion {
@@ -202,6 +205,7 @@ fn search_and_print(
         text.push(lines::COMPARED.to_owned());
     }
     text.push(reason.clone());
+    text.extend(lines::without_clients(findings));
     if findings.seeds > 0 {
         let coverage = Coverage::new(&seeds.swarm.fixed, findings);
         text.extend(coverage::lines(&coverage, runner.driver(), data_folder, screen(args).is_some()));

@@ -196,8 +196,11 @@ pub(super) fn junit_cases(
             };
             let name = format!("{submission}{}: {}{tested}", task.name, task.about);
             let is_shortened = test.as_ref().is_some_and(|test| test.is_shortened);
-            let gaps =
-                [own_node, checked.gap(), is_shortened.then_some("--seeds leaves out tests of the task")];
+            let gaps = [
+                own_node,
+                checked.gap().or(graded.gap.as_deref()),
+                is_shortened.then_some("--seeds leaves out tests of the task"),
+            ];
             cases.push(Case {
                 name,
                 took: graded.took,

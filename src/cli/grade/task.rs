@@ -62,6 +62,7 @@ impl Grader<'_> {
             report: None,
             command: None,
             test: None,
+            gap: None,
         };
         let started = Instant::now();
         graded.outcome = attempt
@@ -193,6 +194,9 @@ impl Attempt<'_> {
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
+        if graded.seeds.len() == 1 || graded.gap.is_some() {
+            graded.gap.clone_from(&outcome.gap);
+        }
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

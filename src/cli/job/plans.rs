@@ -19,9 +19,23 @@ const PLAN_MEBIBYTES_MAX: usize = 256;
 /// Maximum plans of a folder.
 const PLANS_MAX: usize = 10_000;
 
-/// Whether a path is a folder of plans. The report of a very long test has results, but no plan.
+/// Whether a path is a folder of plans, and not a report. The report of a very long test has results, but no plan.
 pub(super) fn has_plans(path: &Path) -> bool {
-    path.is_dir() && !plan_file(path).exists() && !path.join(RESULTS).exists()
+    #[derive(Deserialize)]
+    struct Head {
+        #[expect(dead_code, reason = "only a plan has this field")]
+        workload: String,
+    }
+
+    let is_further_plan = |file: &PathBuf| {
+        let read = || read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
+        !file.ends_with("plan.json")
+            && !file.ends_with(RESULTS)
+            && serde_json::from_str::<Head>(&read()).is_ok()
+    };
+    let is_like_report = plan_file(path).exists() || path.join(RESULTS).exists();
+    path.is_dir()
+        && (!is_like_report || plan_files(path).is_ok_and(|files| files.iter().any(is_further_plan)))
 }
 
 /// Returns the path of the same file without links, relative to the current folder if it is inside.
@@ -63,7 +77,9 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in folder.read_dir().map_err(with_path(folder))? {
         let name = entry.map_err(with_path(folder))?.file_name();
-        if name.as_encoded_bytes().ends_with(b".json") && !name.as_encoded_bytes().starts_with(b".") {
+        let is_json =
+            Path::new(&name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
+        if is_json && !name.as_encoded_bytes().starts_with(b".") {
             files.push(folder.join(name));
         }
         if files.len() > PLANS_MAX {
@@ -93,6 +109,13 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
     if path.is_dir() && !plan_file(path).exists() {
         return Err(invalid(format!(
             "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
+            path.display()
+        )));
+    }
+
+    if has_plans(path) {
+        return Err(invalid(format!(
+            "--plan {}: the folder has several plans; expected one plan",
             path.display()
         )));
     }

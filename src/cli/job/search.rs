@@ -115,8 +115,12 @@ impl Search {
 
     /// Returns the last line of a search without a failure, if flags have changed its task.
     pub(in crate::cli) fn unverified(&self) -> Option<String> {
-        let task = self.task.as_ref().filter(|_| !self.changes.is_empty())?;
-        Some(format!("task {}: not verified: the task is changed by {}", task.name, self.changes))
+        Some(format!("task {}: not verified: {}", self.task.as_ref()?.name, self.gap()?))
+    }
+
+    /// Returns why a search without a failure does not verify its task.
+    pub(in crate::cli) fn gap(&self) -> Option<String> {
+        (!self.changes.is_empty()).then(|| format!("the task is changed by {}", self.changes))
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.

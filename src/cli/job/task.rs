@@ -60,6 +60,12 @@ impl Exercise {
         Ok(Self { task, changes, omissions })
     }
 
+    /// Returns why passed tests do not verify the task.
+    pub(in crate::cli) fn gap(&self) -> Option<String> {
+        let flags = self.changes.chain(&self.omissions);
+        (!flags.is_empty()).then(|| format!("the task is changed by {flags}"))
+    }
+
     /// The name of the task, with the flags that change its tests.
     pub(in crate::cli) fn label(&self) -> String {
         let Self { task, changes, .. } = self;

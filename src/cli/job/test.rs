@@ -101,6 +101,9 @@ impl<'a> Job<'a> {
         if operations.as_ref().map_or(settings.rate == Some(0.0), Vec::is_empty) {
             return Some("the test has no operation");
         }
+        if operations.is_none() && settings.workers < settings.nodes {
+            return Some("the test has fewer clients than nodes");
+        }
         let is_late = settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit);
         is_late.then_some("a fault is planned after the time limit")
     }

@@ -82,11 +82,10 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     let label = format!("task {}: ", exercise.task.name);
     let whose = whose(job);
     let tests = counted(usize::try_from(job.count).unwrap_or(usize::MAX), "test");
-    let flags = exercise.changes.chain(&exercise.omissions);
-    if flags.is_empty() {
+    let Some(gap) = exercise.gap() else {
         return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{whose}"));
-    }
-    let after = format!(": passed {tests}{whose}, but the task is changed by {flags}");
+    };
+    let after = format!(": passed {tests}{whose}, but {gap}");
     Text::from_verdict(&label, Verdict::Unknown, "not verified", &after)
 }
 

@@ -26,7 +26,7 @@ use crate::workbench::report::junit::Case;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::line::Kind;
-use crate::workbench::verdict::{Results, purpose};
+use crate::workbench::verdict::{Results, effects, purpose};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -142,6 +142,10 @@ impl<'a> Runner<'a> {
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
         let planned = job.plan.operations.as_ref().filter(|_| outcome.is_passed());
         let unverified = planned.and_then(|operations| purpose::unverified(&world, operations.len()));
+        // A fault of an exercise can miss a correct solution, such as a counter that uses only a service.
+        if self.args.graded.is_some() && self.args.task.is_empty() {
+            outcome.gap = unverified.clone().or_else(|| effects::idle_kind(&world));
+        }
         Ok(Ended { outcome, folder, written, has_crashed, unverified })
     }
 
@@ -241,7 +245,8 @@ impl<'a> Runner<'a> {
             (format!("{subject} with seed {seed}"), None)
         };
         let own_node = job.program.is_built_in().then_some(junit::OWN_NODE);
-        let gaps = [own_node, ended.unverified.as_deref().or_else(|| job.gap())];
+        let changed = job.task.as_ref().and_then(Exercise::gap);
+        let gaps = [own_node, changed.as_deref(), ended.unverified.as_deref().or_else(|| job.gap())];
         Case { name, took, outcome: junit::with_gaps(junit::outcome(outcome, footer), &gaps) }
     }
 

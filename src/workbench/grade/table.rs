@@ -35,6 +35,8 @@ pub(crate) struct Graded<'a> {
     pub(crate) command: Option<String>,
     /// The outcome of the last test.
     pub(crate) test: Option<Outcome>,
+    /// Why the tests show little, if each of them has such a reason.
+    pub(crate) gap: Option<String>,
 }
 
 impl Table<'_> {
@@ -100,7 +102,7 @@ impl Graded<'_> {
 
     /// What qualifies a pass.
     pub(crate) fn note(&self) -> Option<&str> {
-        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref()
+        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref().or(self.gap.as_deref())
     }
 
     /// Returns the sentences that belong to the reason of the last test.

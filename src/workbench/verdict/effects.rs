@@ -34,11 +34,19 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
     })
 }
 
-/// Returns a kind of fault that a test has requested in vain. A kill is an effect, also if the node loses no data.
+impl KindEffect {
+    /// Whether the faults have done nothing. A kill is an effect, also if the node loses no data.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) const fn is_idle(&self) -> bool {
+        if self.fault.kills() { self.count == 0 } else { self.effect == 0 }
+    }
+}
+
+/// Describes the first kind of fault that a test has requested in vain.
 #[cfg(all(unix, feature = "cli"))]
-pub(super) fn idle_kind(world: &World) -> Option<Fault> {
-    let is_idle = |kind: &KindEffect| if kind.fault.kills() { kind.count == 0 } else { kind.effect == 0 };
-    by_kind(world).find(is_idle).map(|kind| kind.fault)
+pub(crate) fn idle_kind(world: &World) -> Option<String> {
+    let kind = by_kind(world).find(KindEffect::is_idle)?;
+    Some(format!("the fault `{}` had no effect", kind.fault.name()))
 }
 
 /// `partition (2 times): dropped 14 messages`.

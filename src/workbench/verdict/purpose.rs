@@ -41,9 +41,10 @@ pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<Str
     } else if is_short && !started().any(has_result) {
         Some("no operation of the plan succeeded".to_owned())
     } else {
-        let idle = super::effects::idle_kind(world)
-            .filter(|_| is_short || world.settings().search.requires_progress);
-        idle.map(|fault| format!("the fault `{}` had no effect", fault.name()))
+        // A long plan of a search can have faults that its failure does not need.
+        let is_saved = world.settings().search.requires_progress;
+        let is_in_vain = is_short || (is_saved && super::effects::by_kind(world).all(|kind| kind.is_idle()));
+        super::effects::idle_kind(world).filter(|_| is_in_vain).map(|reason| reason + "; search again")
     }
 }
 

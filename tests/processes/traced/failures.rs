@@ -279,6 +279,9 @@ fn junit_says_why_a_pass_does_not_verify_the_users_node() {
         (TEST.to_owned(), None),
         (format!("{TEST} --rate 0"), Some("the test has no operation")),
         ("test -w echo --time-limit 1 --sim".to_owned(), own),
+        (format!("{TEST} --node-count 2 --concurrency 1"), Some("the test has fewer clients")),
+        ("test --task 1 --test-count 1 --sim --bin ./node.py".to_owned(), Some("the task is changed")),
+        ("explore --task 1 --seeds 1 --rate 9 --bin ./node.py".to_owned(), Some("the task is changed")),
         (EXPLORE.to_owned(), None),
         ("explore -w echo --seeds 1".to_owned(), own),
         ("grade gossip-glomers --task 1 --sim".to_owned(), own),
@@ -293,6 +296,62 @@ fn junit_says_why_a_pass_does_not_verify_the_users_node() {
         let remark = xml.split_once("<system-out>not verified: ").map(|(_, remark)| remark);
         assert_eq!(remark.is_some(), gap.is_some(), "{command}: {xml}");
         assert!(remark.unwrap_or_default().starts_with(gap.unwrap_or_default()), "{command}: {xml}");
+    }
+}
+
+#[test]
+fn a_long_saved_plan_is_verified_if_any_fault_has_an_effect() {
+    let Some(root) = with_node("long-plan") else { return };
+    let operations = vec![json!({"at": "0s", "worker": 0, "f": "echo", "value": "a"}); 21];
+    let faults = ["partition n0|n1 at 0s for 1s", "pause n1 at 0s for 1s"];
+    for count in [1, 2] {
+        let plan = json!({
+            "workload": "echo", "nodes": 2, "requires_progress": true, "faults": faults[..count], "operations": operations,
+        });
+        fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+        let output = run_in(&root, "test --sim --plan plan.json --bin ./node.py", 0);
+        assert_eq!(output.contains("not verified"), count == 1, "{output}");
+    }
+}
+
+#[test]
+fn a_file_with_the_name_of_a_reports_plan_hides_no_other_plan() {
+    let Some(root) = with_node("hidden-plans") else { return };
+    fs::create_dir(root.join("saved")).unwrap();
+    fs::write(root.join("saved/plan.json"), r#"{"workload": "echo", "time_limit": "1s"}"#).unwrap();
+    fs::write(root.join("saved/package.json"), "{}").unwrap();
+    let test = "test --sim --plan saved --bin ./node.py";
+    run_in(&root, test, 0);
+
+    fs::remove_file(root.join("saved/package.json")).unwrap();
+    fs::write(root.join("saved/LOST.JSON"), r#"{"workload": "broadcast", "time_limit": "3s"}"#).unwrap();
+    assert_has(&run_in(&root, test, 1), "1 of 2 plans passed");
+    assert_has(&run_in(&root, "explore --plan saved --bin ./node.py", 254), "the folder has several plans");
+}
+
+#[test]
+fn a_grade_notes_a_fault_that_has_no_effect_in_any_seed() {
+    let Some(root) = with_node("idle-grade") else { return };
+    for (fault, is_noted) in [("partition", true), ("pause", false)] {
+        let task =
+            format!("name = 'a'\nabout = 'a'\ntest = '-w echo --time-limit 1 --nemesis {fault}'\nseeds = 2");
+        fs::write(root.join("suite.toml"), format!("about = 'a'\n[[task]]\n{task}")).unwrap();
+        let output = run_in(&root, "grade suite.toml --sim --bin ./node.py --junit j.xml", 0);
+        for text in [output, fs::read_to_string(root.join("j.xml")).unwrap()] {
+            assert_eq!(text.contains("had no effect"), is_noted, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_search_and_its_merge_count_the_seeds_with_too_few_clients() {
+    let root = folder("few-clients");
+    for (clients, is_noted) in [(1, true), (2, false)] {
+        let search =
+            format!("explore -w echo --node-count 2 --concurrency {clients} --seeds 2 --summary s.json");
+        for command in [&search, "merge s.json"] {
+            assert_eq!(run_in(&root, command, 0).contains("2 seeds had fewer clients than nodes"), is_noted);
+        }
     }
 }
 

@@ -37,6 +37,9 @@ pub(crate) struct Findings {
     /// The note of a seed in which localhost has led to another node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) crossing: Option<String>,
+    /// The number of seeds with fewer clients than nodes.
+    #[serde(default)]
+    pub(crate) without_clients: usize,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -97,6 +100,7 @@ impl Findings {
     pub(super) fn add_counts(&mut self, tried: &Tried) {
         self.seeds += 1;
         self.messages += tried.messages;
+        self.without_clients += usize::from(tried.settings.workers < tried.settings.nodes);
         self.simulated += Duration::from(tried.simulated);
 
         self.effects.add(Effects::of(tried));
@@ -135,6 +139,7 @@ impl Findings {
         self.failures.add_shard(shard.failures);
         self.unknown.add_shard(shard.unknown);
         self.messages = self.messages.saturating_add(shard.messages);
+        self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.effects.add(shard.effects);
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);
