@@ -103,10 +103,11 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     if let Some(path) = &args.output.junit {
         let changes = (!search.changes.is_empty()).then(|| format!(" (changed by {})", search.changes));
         let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
+        let few_clients = (findings.without_clients > 0).then_some("a seed had fewer clients than nodes");
         let own_node = search.is_built_in(line).then_some(junit::OWN_NODE);
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
-            &[own_node, search.gap().as_deref()],
+            &[own_node, search.gap().as_deref(), few_clients],
         );
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }

@@ -194,9 +194,7 @@ impl Attempt<'_> {
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
-        if graded.seeds.len() == 1 || graded.gap.is_some() {
-            graded.gap.clone_from(&outcome.gap);
-        }
+        graded.gap = outcome.gap.clone().filter(|_| graded.seeds.len() == 1 || graded.gap == outcome.gap);
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

@@ -21,21 +21,23 @@ const PLANS_MAX: usize = 10_000;
 
 /// Whether a path is a folder of plans, and not a report. The report of a very long test has results, but no plan.
 pub(super) fn has_plans(path: &Path) -> bool {
+    path.is_dir() && !path.join(RESULTS).exists() && (!plan_file(path).exists() || has_further_plans(path))
+}
+
+/// Whether a folder has a plan that is not its `plan.json`.
+pub(super) fn has_further_plans(folder: &Path) -> bool {
+    plan_files(folder).is_ok_and(|files| files.iter().any(|file| is_further_plan(file)))
+}
+
+fn is_further_plan(file: &Path) -> bool {
     #[derive(Deserialize)]
     struct Head {
         #[expect(dead_code, reason = "only a plan has this field")]
         workload: String,
     }
 
-    let is_further_plan = |file: &PathBuf| {
-        let read = || read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
-        !file.ends_with("plan.json")
-            && !file.ends_with(RESULTS)
-            && serde_json::from_str::<Head>(&read()).is_ok()
-    };
-    let is_like_report = plan_file(path).exists() || path.join(RESULTS).exists();
-    path.is_dir()
-        && (!is_like_report || plan_files(path).is_ok_and(|files| files.iter().any(is_further_plan)))
+    let read = || read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
+    !file.ends_with("plan.json") && !file.ends_with(RESULTS) && serde_json::from_str::<Head>(&read()).is_ok()
 }
 
 /// Returns the path of the same file without links, relative to the current folder if it is inside.
@@ -50,7 +52,11 @@ pub(in crate::cli) fn without_links(path: &Path) -> PathBuf {
 
 /// Like [`plan_files`], but a folder without plans is an error.
 pub(super) fn some_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let files = plan_files(folder)?;
+    let mut files = plan_files(folder)?;
+    // The folder of one `plan.json` can have files of other programs.
+    if plan_file(folder).exists() {
+        files.retain(|file| file.ends_with("plan.json") || is_further_plan(file));
+    }
     if files.is_empty() {
         return Err(invalid(format!(
             "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \

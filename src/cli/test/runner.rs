@@ -142,7 +142,7 @@ impl<'a> Runner<'a> {
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
         let planned = job.plan.operations.as_ref().filter(|_| outcome.is_passed());
         let unverified = planned.and_then(|operations| purpose::unverified(&world, operations.len()));
-        // A fault of an exercise can miss a correct solution, such as a counter that uses only a service.
+        // Gossip Glomers is exempt: its partitions miss correct solutions, such as a counter that uses only a service.
         if self.args.graded.is_some() && self.args.task.is_empty() {
             outcome.gap = unverified.clone().or_else(|| effects::idle_kind(&world));
         }

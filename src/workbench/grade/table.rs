@@ -35,7 +35,7 @@ pub(crate) struct Graded<'a> {
     pub(crate) command: Option<String>,
     /// The outcome of the last test.
     pub(crate) test: Option<Outcome>,
-    /// Why the tests show little, if each of them has such a reason.
+    /// Why the tests show little, if all of them have the same reason.
     pub(crate) gap: Option<String>,
 }
 

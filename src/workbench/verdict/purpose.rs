@@ -44,7 +44,9 @@ pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<Str
         // A long plan of a search can have faults that its failure does not need.
         let is_saved = world.settings().search.requires_progress;
         let is_in_vain = is_short || (is_saved && super::effects::by_kind(world).all(|kind| kind.is_idle()));
-        super::effects::idle_kind(world).filter(|_| is_in_vain).map(|reason| reason + "; search again")
+        super::effects::idle_kind(world)
+            .filter(|_| is_in_vain)
+            .map(|reason| if is_saved { reason + "; search again" } else { reason })
     }
 }
 

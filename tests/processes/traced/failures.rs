@@ -282,6 +282,7 @@ fn junit_says_why_a_pass_does_not_verify_the_users_node() {
         (format!("{TEST} --node-count 2 --concurrency 1"), Some("the test has fewer clients")),
         ("test --task 1 --test-count 1 --sim --bin ./node.py".to_owned(), Some("the task is changed")),
         ("explore --task 1 --seeds 1 --rate 9 --bin ./node.py".to_owned(), Some("the task is changed")),
+        (format!("{EXPLORE} --node-count 2 --concurrency 1"), Some("a seed had fewer clients")),
         (EXPLORE.to_owned(), None),
         ("explore -w echo --seeds 1".to_owned(), own),
         ("grade gossip-glomers --task 1 --sim".to_owned(), own),
@@ -323,10 +324,13 @@ fn a_file_with_the_name_of_a_reports_plan_hides_no_other_plan() {
     let test = "test --sim --plan saved --bin ./node.py";
     run_in(&root, test, 0);
 
-    fs::remove_file(root.join("saved/package.json")).unwrap();
     fs::write(root.join("saved/LOST.JSON"), r#"{"workload": "broadcast", "time_limit": "3s"}"#).unwrap();
     assert_has(&run_in(&root, test, 1), "1 of 2 plans passed");
     assert_has(&run_in(&root, "explore --plan saved --bin ./node.py", 254), "the folder has several plans");
+
+    fs::copy(root.join("saved/LOST.JSON"), root.join("store/latest/edited.json")).unwrap();
+    let output = run_in(&root, "test --sim --plan store/latest --bin ./node.py", 0);
+    assert_has(&output, "only its plan.json runs");
 }
 
 #[test]
