@@ -1,10 +1,10 @@
 //! `messenger check`: checks a recorded history.
 
 use std::fmt::Write as _;
-use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::{fs, io};
 
 use clap::Args;
 
@@ -14,7 +14,7 @@ use crate::cli::job::result_files::protect_report;
 use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_lines, full_lines, meaning};
-use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
+use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status, with_flag};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
@@ -144,6 +144,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
+        fs::create_dir_all(folder).map_err(with_path(folder)).map_err(with_flag("--report"))?;
         let title = args.file.display().to_string();
         let Checked { history, judgement, .. } = worst;
         let protect = |name: &str| protect_report(folder, name);

@@ -11,6 +11,10 @@ pub(super) fn read_text(path: &Path, mebibytes_max: usize) -> io::Result<String>
     read_limited(text_file::open(path)?, mebibytes_max)
 }
 
+pub(super) fn is_json(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
+}
+
 /// Returns the number of the line that has the byte at this offset. The first line is 1.
 pub(super) fn line_at(text: &str, offset: usize) -> usize {
     1 + text.bytes().take(offset).filter(|&byte| byte == b'\n').count()

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::summary::{self, Summary};
 use super::{coverage, lines};
+use crate::cli::input::is_json;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::search::Search;
 use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verdict_status};
@@ -98,7 +99,7 @@ fn summary_files(path: &Path) -> io::Result<Vec<PathBuf>> {
 
     let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut files: Vec<PathBuf> = entries.map_err(with_path(path))?;
-    files.retain(|file| file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")));
+    files.retain(|file| is_json(file));
     files.sort();
     Ok(files)
 }

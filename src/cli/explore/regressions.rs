@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use super::output::{Output, Size};
 use super::print::{print_line, print_text};
 use crate::cli::job::faults::check_driver;
-use crate::cli::job::plans::{plan_files, read_plan};
-use crate::cli::print::terminal::print_error;
+use crate::cli::job::plans::{note_skipped, plan_files, read_plan};
+use crate::cli::print::terminal::{print_error, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
@@ -15,6 +15,8 @@ use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runn
 use crate::workbench::text::format::with_path;
 use crate::workbench::workload;
 use crate::workbench::world::plan::Plan;
+
+const FLAG: &str = "--regressions";
 
 /// Maximum characters of the finding in the name of a file.
 const FINDING_MAX: usize = 24;
@@ -24,7 +26,8 @@ pub(super) type Saved = Vec<(PathBuf, Plan)>;
 
 /// Reads all plans of a folder, which need not exist. `known` are the workloads of this program.
 pub(super) fn read(folder: &Path, known: &[&'static dyn workload::Workload]) -> io::Result<Saved> {
-    let files = if folder.exists() { plan_files(folder)? } else { Vec::new() };
+    let files = if folder.exists() { plan_files(folder).map_err(with_flag(FLAG))? } else { Vec::new() };
+    note_skipped(FLAG, folder, &files);
     // A plan of another program's workload is skipped, and no error.
     let workloads = [known, &workload::ALL].concat();
     files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()

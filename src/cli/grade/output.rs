@@ -182,33 +182,34 @@ pub(super) fn junit_cases(
     table: &Table<'_>,
     tasks: &[Checked<'_>],
 ) -> Vec<Case> {
-    let own_node = (args.bin.is_none() && own.only.is_none()).then_some(junit::OWN_NODE);
+    let own_node = own.is_built_in(args.bin.is_some()).then_some(junit::OWN_NODE);
     let mut cases = Vec::new();
     for row in &table.rows {
-        let submission = if args.submissions.is_some() { format!("{}: ", row.name) } else { String::new() };
-        for (graded, checked @ Checked { task, test }) in row.tasks.iter().zip(tasks) {
-            let mut tested = vec![graded.program.clone()];
-            tested.extend(test.as_ref().and_then(|test| seed_range(&test.seeds)));
-            let tested = if args.output.junit_stable_names {
-                String::new()
-            } else {
-                format!(" ({})", tested.join(", "))
-            };
-            let name = format!("{submission}{}: {}{tested}", task.name, task.about);
-            let is_shortened = test.as_ref().is_some_and(|test| test.is_shortened);
-            let gaps = [
-                own_node,
-                checked.gap().or(graded.gap.as_deref()),
-                is_shortened.then_some("--seeds leaves out tests of the task"),
-            ];
+        for (graded, checked) in row.tasks.iter().zip(tasks) {
+            let is_shortened = checked.test.as_ref().is_some_and(|test| test.is_shortened);
+            let shortened = is_shortened.then_some("--seeds leaves out tests of the task");
+            let gaps = [own_node, checked.gap().or_else(|| graded.gap()), shortened];
             cases.push(Case {
-                name,
+                name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,
                 outcome: junit::with_gaps(with_command(graded), &gaps),
             });
         }
     }
     cases
+}
+
+fn case_name(args: &GradeArgs, submission: &str, checked: &Checked<'_>, program: &str) -> String {
+    let Checked { task, test } = checked;
+    let submission = if args.submissions.is_some() { format!("{submission}: ") } else { String::new() };
+    let name = format!("{submission}{}: {}", task.name, task.about);
+    if args.output.junit_stable_names {
+        return name;
+    }
+    match test.as_ref().and_then(|test| seed_range(&test.seeds)) {
+        Some(seeds) => format!("{name} ({program}, {seeds})"),
+        None => format!("{name} ({program})"),
+    }
 }
 
 /// Returns the outcome of a task, with the details and the command of its failed test after the reason.

@@ -62,7 +62,7 @@ impl Grader<'_> {
             report: None,
             command: None,
             test: None,
-            gap: None,
+            gaps: Vec::new(),
         };
         let started = Instant::now();
         graded.outcome = attempt
@@ -194,7 +194,10 @@ impl Attempt<'_> {
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
-        graded.gap = outcome.gap.clone().filter(|_| graded.seeds.len() == 1 || graded.gap == outcome.gap);
+        if graded.seeds.len() == 1 {
+            graded.gaps.clone_from(&outcome.gaps);
+        }
+        graded.gaps.retain(|gap| outcome.gaps.contains(gap));
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

@@ -36,6 +36,11 @@ pub(in crate::cli) enum Choice {
 }
 
 impl OwnNode<'_> {
+    /// Whether a command tests the nodes of `messenger`, and not a user's.
+    pub(in crate::cli) const fn is_built_in(&self, has_bin: bool) -> bool {
+        !has_bin && self.only.is_none()
+    }
+
     /// Whether an option has selected the node.
     pub(super) const fn is_chosen(&self) -> bool {
         matches!(self.choice, Choice::Named(_) | Choice::Planted)

@@ -1,15 +1,18 @@
 //! The files that `--plan` and `--regressions` name.
 
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
-use crate::cli::input::read_text;
-use crate::cli::print::terminal::invalid;
+use crate::cli::input::{is_json, read_text};
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::report::outcome::RESULTS;
-use crate::workbench::text::format::with_path;
+use crate::workbench::text::format::{list, with_path};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 
@@ -19,25 +22,74 @@ const PLAN_MEBIBYTES_MAX: usize = 256;
 /// Maximum plans of a folder.
 const PLANS_MAX: usize = 10_000;
 
-/// Whether a path is a folder of plans, and not a report. The report of a very long test has results, but no plan.
-pub(super) fn has_plans(path: &Path) -> bool {
-    path.is_dir() && !path.join(RESULTS).exists() && (!plan_file(path).exists() || has_further_plans(path))
-}
+/// Maximum files that a note names.
+const NAMES_MAX: usize = 10;
 
-/// Whether a folder has a plan that is not its `plan.json`.
-pub(super) fn has_further_plans(folder: &Path) -> bool {
-    plan_files(folder).is_ok_and(|files| files.iter().any(|file| is_further_plan(file)))
-}
-
-fn is_further_plan(file: &Path) -> bool {
-    #[derive(Deserialize)]
-    struct Head {
-        #[expect(dead_code, reason = "only a plan has this field")]
-        workload: String,
+/// Returns the files of `test --plan FOLDER`, or `None` if the path names one plan. Notes the files that it leaves out.
+pub(super) fn of_folder(path: &Path) -> io::Result<Option<Vec<PathBuf>>> {
+    // The report of a very long test has results, but no plan.
+    if !path.is_dir() || path.join(RESULTS).exists() {
+        note_other_plans(path);
+        return Ok(None);
     }
 
-    let read = || read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
-    !file.ends_with("plan.json") && !file.ends_with(RESULTS) && serde_json::from_str::<Head>(&read()).is_ok()
+    let (mut files, single) = (plan_files(path)?, plan_file(path));
+    // The folder of a `plan.json` can have files of other programs.
+    if single.exists() {
+        files.retain(|file| *file == single || is_plan(file));
+    }
+    if files.is_empty() {
+        return Err(invalid(format!(
+            "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \
+             a report, such as store/latest",
+            path.display()
+        )));
+    }
+    note_skipped("--plan", path, &files);
+    Ok((files != [single]).then_some(files))
+}
+
+/// Notes the other files of a folder whose `plan.json` runs alone.
+pub(super) fn note_other_plans(path: &Path) {
+    let plan = plan_file(path);
+    if path.is_dir() && plan.exists() {
+        note_skipped("--plan", path, &[plan, path.join(RESULTS)]);
+    }
+}
+
+/// Names each `*.json` of a folder that is not `used`, and each subfolder with a plan.
+pub(in crate::cli) fn note_skipped(flag: &str, folder: &Path, used: &[PathBuf]) {
+    let used: HashSet<_> = used.iter().collect();
+    let describe = |path: PathBuf| {
+        let name = quoted(path.file_name()?);
+        if path.is_dir() {
+            plan_files(&path).ok()?.iter().any(|file| is_plan(file)).then(|| name + "/")
+        } else {
+            (is_json(&path) && !used.contains(&path)).then_some(name)
+        }
+    };
+    let entries = folder.read_dir().into_iter().flatten().flatten();
+    let mut names: Vec<_> = entries.filter_map(|entry| describe(entry.path())).collect();
+    names.sort();
+    if names.len() > NAMES_MAX {
+        let others = names.split_off(NAMES_MAX);
+        names.push(format!("{} more", others.len()));
+    }
+    if !names.is_empty() {
+        let folder = quoted(folder.as_os_str());
+        print_note(&format_args!("{flag} {folder}: these do not run: {}", list(names)));
+    }
+}
+
+/// Whether a file is meant as a plan. It can be damaged.
+fn is_plan(file: &Path) -> bool {
+    // Reading a FIFO can block.
+    let Some(Ok(text)) = file.is_file().then(|| read_text(file, PLAN_MEBIBYTES_MAX)) else { return false };
+    match serde_json::from_str::<HashMap<String, &RawValue>>(&text) {
+        // The `workload` of results is an object.
+        Ok(fields) => fields.get("workload").is_some_and(|value| value.get().starts_with('"')),
+        Err(error) => !error.is_data() && text.contains("\"workload\""),
+    }
 }
 
 /// Returns the path of the same file without links, relative to the current folder if it is inside.
@@ -48,23 +100,6 @@ pub(in crate::cli) fn without_links(path: &Path) -> PathBuf {
     let Some(real) = path.canonicalize().ok().filter(|_| has_link) else { return path.to_owned() };
     let current = env::current_dir().unwrap_or_default();
     real.strip_prefix(&current).ok().filter(|_| real != current).unwrap_or(&real).to_owned()
-}
-
-/// Like [`plan_files`], but a folder without plans is an error.
-pub(super) fn some_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut files = plan_files(folder)?;
-    // The folder of one `plan.json` can have files of other programs.
-    if plan_file(folder).exists() {
-        files.retain(|file| file.ends_with("plan.json") || is_further_plan(file));
-    }
-    if files.is_empty() {
-        return Err(invalid(format!(
-            "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \
-             a report, such as store/latest",
-            folder.display()
-        )));
-    }
-    Ok(files)
 }
 
 /// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.
@@ -83,9 +118,7 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in folder.read_dir().map_err(with_path(folder))? {
         let name = entry.map_err(with_path(folder))?.file_name();
-        let is_json =
-            Path::new(&name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
-        if is_json && !name.as_encoded_bytes().starts_with(b".") {
+        if is_json(Path::new(&name)) && !name.as_encoded_bytes().starts_with(b".") {
             files.push(folder.join(name));
         }
         if files.len() > PLANS_MAX {
@@ -115,13 +148,6 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
     if path.is_dir() && !plan_file(path).exists() {
         return Err(invalid(format!(
             "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
-            path.display()
-        )));
-    }
-
-    if has_plans(path) {
-        return Err(invalid(format!(
-            "--plan {}: the folder has several plans; expected one plan",
             path.display()
         )));
     }

@@ -123,7 +123,7 @@ impl<'a> Program<'a> {
 
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(in crate::cli) const fn is_built_in(&self) -> bool {
-        self.bin.is_none() && self.own.only.is_none()
+        self.own.is_built_in(self.bin.is_some())
     }
 
     /// Returns what an outcome records of these nodes.

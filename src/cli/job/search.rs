@@ -12,7 +12,7 @@ use super::options::{Concurrency, NO_PROJECT};
 use super::origin::Origin;
 use super::program::Program;
 use super::search_args::ExploreArgs;
-use super::{last, origin, slips, task};
+use super::{last, origin, plans, slips, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
@@ -81,7 +81,9 @@ impl Search {
             let (args, _) = line.parse(flags.words())?;
             return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
         }
-        if let Some(folder) = args.regressions.as_deref().filter(|_| args.job.plan.is_none()) {
+        if let Some(plan) = &args.job.plan {
+            plans::note_other_plans(plan);
+        } else if let Some(folder) = &args.regressions {
             slips::check_regressions(folder, line);
         }
         if let Some(reason) =
@@ -120,12 +122,12 @@ impl Search {
 
     /// Returns why a search without a failure does not verify its task.
     pub(in crate::cli) fn gap(&self) -> Option<String> {
-        (!self.changes.is_empty()).then(|| format!("the task is changed by {}", self.changes))
+        task::gap(&self.changes)
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(in crate::cli) const fn is_built_in(&self, line: &CommandLine<'_>) -> bool {
-        self.args.job.bin.is_none() && line.own.only.is_none()
+        line.own.is_built_in(self.args.job.bin.is_some())
     }
 
     /// Whether `--plan` names the plan of a test that ended early.

@@ -59,11 +59,11 @@ impl<'a> Jobs<'a> {
             (_, Some(_)) => return Err(invalid("--plan: found several tasks, expected at most one")),
         };
 
-        let Some(folder) = args.job.plan.as_deref().filter(|path| plans::has_plans(path)) else {
+        let folder = args.job.plan.as_deref();
+        let Some(files) = folder.map_or(Ok(None), plans::of_folder)? else {
             return Ok(Self::Tests(vec![job(flags)?]));
         };
-        let files = plans::some_files(folder)?;
-        origin::check(Some(folder), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
+        origin::check(folder, None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;
             job.check().map_err(with_path(&file)).map(|()| (file, job))

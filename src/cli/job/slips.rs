@@ -7,7 +7,6 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::flags::values_of;
 use super::options::JobArgs;
-use super::plans::{has_further_plans, has_plans};
 use super::project::REGRESSIONS;
 use super::task;
 use crate::cli::print::shell::{program_name, quoted};
@@ -42,13 +41,6 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
     if let Some((option, number)) = args.nodes.number_as_name() {
         print_note(&format_args!(
             "{option} {number} is one node with the name {number}: for a number of nodes, use --node-count {number}"
-        ));
-    }
-
-    if let Some(report) = args.plan.as_deref().filter(|path| !has_plans(path) && has_further_plans(path)) {
-        let report = quoted(report.as_os_str());
-        print_note(&format_args!(
-            "--plan {report}: the folder has a results.json, so only its plan.json runs"
         ));
     }
 

@@ -62,8 +62,7 @@ impl Exercise {
 
     /// Returns why passed tests do not verify the task.
     pub(in crate::cli) fn gap(&self) -> Option<String> {
-        let flags = self.changes.chain(&self.omissions);
-        (!flags.is_empty()).then(|| format!("the task is changed by {flags}"))
+        gap(&self.changes.chain(&self.omissions))
     }
 
     /// The name of the task, with the flags that change its tests.
@@ -71,6 +70,11 @@ impl Exercise {
         let Self { task, changes, .. } = self;
         if changes.is_empty() { task.name.clone() } else { format!("{} (changed by {changes})", task.name) }
     }
+}
+
+/// Returns why a pass with these changes does not verify its task.
+pub(super) fn gap(changes: &Flags) -> Option<String> {
+    (!changes.is_empty()).then(|| format!("the task is changed by {changes}"))
 }
 
 /// Returns the tasks of [`SUITE`] that the values of `--task` name.

@@ -57,6 +57,11 @@ pub(in crate::cli) fn invalid(text: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text.into())
 }
 
+/// Returns a function that puts a flag before an error that starts with the flag's value.
+pub(in crate::cli) fn with_flag(flag: &str) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{flag} {error}"))
+}
+
 /// Writes an error to stderr, after the name of this program.
 pub(in crate::cli) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);

@@ -40,7 +40,7 @@ pub(super) struct Runner<'a> {
     pub(super) store: Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
-    /// The number of tests whose last line is `not verified`.
+    /// The number of passed plans that [show nothing](purpose::unverified).
     pub(super) unverified: usize,
 }
 
@@ -144,7 +144,7 @@ impl<'a> Runner<'a> {
         let unverified = planned.and_then(|operations| purpose::unverified(&world, operations.len()));
         // Gossip Glomers is exempt: its partitions miss correct solutions, such as a counter that uses only a service.
         if self.args.graded.is_some() && self.args.task.is_empty() {
-            outcome.gap = unverified.clone().or_else(|| effects::idle_kind(&world));
+            outcome.gaps = unverified.iter().cloned().chain(effects::idle_kinds(&world)).collect();
         }
         Ok(Ended { outcome, folder, written, has_crashed, unverified })
     }

@@ -35,8 +35,8 @@ pub(crate) struct Graded<'a> {
     pub(crate) command: Option<String>,
     /// The outcome of the last test.
     pub(crate) test: Option<Outcome>,
-    /// Why the tests show little, if all of them have the same reason.
-    pub(crate) gap: Option<String>,
+    /// The [gaps](Outcome::gaps) that each test has.
+    pub(crate) gaps: Vec<String>,
 }
 
 impl Table<'_> {
@@ -100,9 +100,14 @@ impl Graded<'_> {
         hint.filter(|_| matches!(self.outcome, CaseOutcome::Failed(_)))
     }
 
+    /// Returns why none of the tests shows what it is for.
+    pub(crate) fn gap(&self) -> Option<&str> {
+        self.gaps.first().map(String::as_str)
+    }
+
     /// What qualifies a pass.
     pub(crate) fn note(&self) -> Option<&str> {
-        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref().or(self.gap.as_deref())
+        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref().or_else(|| self.gap())
     }
 
     /// Returns the sentences that belong to the reason of the last test.

@@ -74,9 +74,9 @@ pub(crate) struct Outcome {
     /// The path of the page. Only `--json` prints it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,
-    /// Why a passed test shows little. Only the test of a grade prints it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) gap: Option<String>,
+    /// The reasons why a passed test shows little. Only the test of a grade prints them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) gaps: Vec<String>,
 
     pub(crate) seed: Option<u64>,
     pub(crate) nodes: usize,

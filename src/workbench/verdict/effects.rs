@@ -42,11 +42,11 @@ impl KindEffect {
     }
 }
 
-/// Describes the first kind of fault that a test has requested in vain.
+/// Describes each kind of fault that a test has requested in vain.
 #[cfg(all(unix, feature = "cli"))]
-pub(crate) fn idle_kind(world: &World) -> Option<String> {
-    let kind = by_kind(world).find(KindEffect::is_idle)?;
-    Some(format!("the fault `{}` had no effect", kind.fault.name()))
+pub(crate) fn idle_kinds(world: &World) -> impl Iterator<Item = String> {
+    let idle = by_kind(world).filter(KindEffect::is_idle);
+    idle.map(|kind| format!("the fault `{}` had no effect", kind.fault.name()))
 }
 
 /// `partition (2 times): dropped 14 messages`.

@@ -35,19 +35,23 @@ pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<Str
     let is_short = planned_operations <= OPERATIONS_MAX;
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
     if planned_operations == 0 {
-        Some("the nodes run, but the plan has no operation".to_owned())
-    } else if is_short && started().count() < planned_operations {
-        Some("an operation of the plan did not start".to_owned())
-    } else if is_short && !started().any(has_result) {
-        Some("no operation of the plan succeeded".to_owned())
-    } else {
-        // A long plan of a search can have faults that its failure does not need.
-        let is_saved = world.settings().search.requires_progress;
-        let is_in_vain = is_short || (is_saved && super::effects::by_kind(world).all(|kind| kind.is_idle()));
-        super::effects::idle_kind(world)
-            .filter(|_| is_in_vain)
-            .map(|reason| if is_saved { reason + "; search again" } else { reason })
+        return Some("the nodes run, but the plan has no operation".to_owned());
     }
+    if is_short && started().count() < planned_operations {
+        return Some("an operation of the plan did not start".to_owned());
+    }
+    if is_short && !started().any(has_result) {
+        return Some("no operation of the plan succeeded".to_owned());
+    }
+
+    let idle = super::effects::idle_kinds(world).next()?;
+    let is_from_search = world.settings().search.requires_progress;
+    if !is_from_search {
+        return is_short.then_some(idle);
+    }
+    // A long plan of a search can have faults that its failure does not need.
+    let are_all_idle = super::effects::by_kind(world).all(|kind| kind.is_idle());
+    (is_short || are_all_idle).then(|| idle + "; search again")
 }
 
 /// Whether a test with `--rate 0` had only final reads, which all succeeded.

@@ -25,6 +25,7 @@ for line in sys.stdin:
 ";
 
 const TEST: &str = "test -w echo --node-count 1 --time-limit 1 --sim --bin ./node.py";
+const SHORT_PLAN: &str = r#"{"workload": "echo", "time_limit": "1s"}"#;
 const LAST: &str = "test --last --bin ./node.py";
 const EXPLORE: &str =
     "explore -w echo --node-count 1 --nemesis none --seeds 1 --regressions saved --bin ./node.py";
@@ -319,18 +320,72 @@ fn a_long_saved_plan_is_verified_if_any_fault_has_an_effect() {
 fn a_file_with_the_name_of_a_reports_plan_hides_no_other_plan() {
     let Some(root) = with_node("hidden-plans") else { return };
     fs::create_dir(root.join("saved")).unwrap();
-    fs::write(root.join("saved/plan.json"), r#"{"workload": "echo", "time_limit": "1s"}"#).unwrap();
+    fs::write(root.join("saved/plan.json"), SHORT_PLAN).unwrap();
     fs::write(root.join("saved/package.json"), "{}").unwrap();
     let test = "test --sim --plan saved --bin ./node.py";
     run_in(&root, test, 0);
 
     fs::write(root.join("saved/LOST.JSON"), r#"{"workload": "broadcast", "time_limit": "3s"}"#).unwrap();
     assert_has(&run_in(&root, test, 1), "1 of 2 plans passed");
-    assert_has(&run_in(&root, "explore --plan saved --bin ./node.py", 254), "the folder has several plans");
+    let search = run_in(&root, "explore --plan saved --seeds 1 --bin ./node.py", 0);
+    assert_has(&search, "--plan saved: these do not run: LOST.JSON and package.json");
+}
 
-    fs::copy(root.join("saved/LOST.JSON"), root.join("store/latest/edited.json")).unwrap();
-    let output = run_in(&root, "test --sim --plan store/latest --bin ./node.py", 0);
-    assert_has(&output, "only its plan.json runs");
+#[test]
+fn a_damaged_plan_beside_a_plan_json_is_an_error() {
+    let root = folder("damaged-plan");
+    fs::write(root.join("plan.json"), SHORT_PLAN).unwrap();
+    fs::write(root.join("tsconfig.json"), "// a comment\n{}").unwrap();
+    fs::write(root.join("out.json"), r#"{"workload": {"name": "echo"}}"#).unwrap();
+    assert_has(&run_in(&root, "test --sim --plan .", 0), "these do not run: out.json and tsconfig.json");
+
+    let conflict = format!("<<<<<<< HEAD\n{SHORT_PLAN}");
+    for damaged in [&SHORT_PLAN[..25], r#"{"workload": "echo",}"#, &conflict] {
+        fs::write(root.join("lost.json"), damaged).unwrap();
+        assert_has(&run_in(&root, "test --sim --plan .", 254), "lost.json: ");
+    }
+}
+
+#[test]
+fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
+    let root = folder("skipped-plans");
+    fs::create_dir_all(root.join("saved/old")).unwrap();
+    fs::create_dir(root.join("saved/empty")).unwrap();
+    fs::write(root.join("saved/a.json"), SHORT_PLAN).unwrap();
+    let commands = ["test --sim --plan saved", "explore -w echo --seeds 1 --regressions saved"];
+    for command in commands {
+        assert!(!run_in(&root, command, 0).contains("do not run"));
+    }
+
+    fs::write(root.join("saved/.b.json"), SHORT_PLAN).unwrap();
+    fs::write(root.join("saved/old/plan.json"), SHORT_PLAN).unwrap();
+    for command in commands {
+        assert_has(&run_in(&root, command, 0), " saved: these do not run: .b.json and old/\n");
+    }
+
+    for (count, end) in [(8, ".b.json and old/\n"), (9, ".b.json and 1 more\n")] {
+        (0..count).for_each(|name| fs::write(root.join(format!("saved/.{name}.json")), "").unwrap());
+        assert_has(&run_in(&root, commands[0], 0), end);
+    }
+
+    let report = "test --sim --plan store/latest";
+    assert!(!run_in(&root, report, 0).contains("do not run"));
+    fs::write(root.join("store/latest/edited.json"), SHORT_PLAN).unwrap();
+    assert_has(&run_in(&root, report, 0), "these do not run: edited.json\n");
+
+    fs::write(root.join("saved/results.json"), "{}").unwrap();
+    assert!(!run_in(&root, commands[0], 254).contains("do not run"));
+}
+
+#[test]
+fn an_error_about_a_folder_names_its_flag() {
+    let root = folder("folder-flags");
+    fs::write(root.join("file"), "").unwrap();
+    assert_has(&run_in(&root, "explore -w echo --regressions file", 255), "--regressions file: ");
+
+    run_in(&root, "test -w echo --sim --time-limit 1", 0);
+    let check = "check -w echo store/latest/history.jsonl --report file/page";
+    assert_has(&run_in(&root, check, 255), "--report file/page: ");
 }
 
 #[test]
