@@ -26,6 +26,7 @@ use super::job::command_line::CommandLine;
 use super::job::plans::without_links;
 use super::job::search::{Search, complete_faults};
 use super::job::search_args::ExploreArgs;
+use super::job::slips;
 use super::print::junit;
 use super::print::progress::with_progress_lines;
 use super::print::terminal::verdict_status;
@@ -108,6 +109,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
             &[own_node, search.gap().as_deref(), few_clients],
+            &slips::find(&args.job, &line.flags, &line.typed),
         );
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }

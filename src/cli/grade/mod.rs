@@ -69,7 +69,8 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
-    let grader = Grader { args, line, stop: &stop, progress: Progress::new() };
+    let expects_files = args.submissions.is_some() && submission::have_programs(args, &submissions);
+    let grader = Grader { args, line, stop: &stop, progress: Progress::new(), expects_files };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
     for submission in &submissions {
         submission.store.update_list();
@@ -115,6 +116,9 @@ fn note_unearned_points(args: &GradeArgs, submissions: &[Submission], tasks: &[C
     for checked in tasks {
         if let Some(gap) = checked.gap() {
             print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
+        }
+        for slip in checked.slips() {
+            print_note(&format_args!("task {}: {slip}", checked.task.name));
         }
     }
 }

@@ -192,7 +192,7 @@ pub(super) fn junit_cases(
             cases.push(Case {
                 name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,
-                outcome: junit::with_gaps(with_command(graded), &gaps),
+                outcome: junit::with_gaps(with_command(graded), &gaps, checked.slips()),
             });
         }
     }

@@ -36,14 +36,23 @@ pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission
 
 /// Whether `--bin` or one of its arguments names a file in the folder of a submission.
 pub(super) fn are_named(args: &GradeArgs, submissions: &[Submission]) -> bool {
-    let is_inside =
-        |path: &Path| path.components().all(|part| matches!(part, Component::CurDir | Component::Normal(_)));
-    let folders = || submissions.iter().filter_map(|submission| submission.folder.as_ref());
-    let exists = |path: &Path| is_inside(path) && folders().any(|folder| folder.join(path).exists());
+    have_programs(args, submissions) || args.args.iter().any(|word| is_in_any(word.as_ref(), submissions))
+}
 
-    // Only a bare name can be a program on `PATH`.
-    let is_own = |bin: &String| exists(bin.as_ref()) || (is_inside(bin.as_ref()) && bin.contains(['/', '{']));
-    args.bin.as_ref().is_some_and(is_own) || args.args.iter().any(|word| exists(word.as_ref()))
+/// Whether `--bin` names a file in the folder of a submission. Only a bare name can be a program on `PATH`.
+pub(super) fn have_programs(args: &GradeArgs, submissions: &[Submission]) -> bool {
+    args.bin.as_ref().is_some_and(|bin| {
+        is_in_any(bin.as_ref(), submissions) || (is_inside(bin.as_ref()) && bin.contains(['/', '{']))
+    })
+}
+
+fn is_in_any(path: &Path, submissions: &[Submission]) -> bool {
+    let mut folders = submissions.iter().filter_map(|submission| submission.folder.as_ref());
+    is_inside(path) && folders.any(|folder| folder.join(path).exists())
+}
+
+fn is_inside(path: &Path) -> bool {
+    path.components().all(|part| matches!(part, Component::CurDir | Component::Normal(_)))
 }
 
 /// Returns the sorted subfolders, without hidden ones and without the store.

@@ -27,6 +27,10 @@ impl Checked<'_> {
             .and_then(|test| test.gap)
             .or_else(|| is_unchecked.then_some("a conversation checks no output"))
     }
+
+    pub(super) fn slips(&self) -> &[String] {
+        self.test.as_ref().map_or(&[], |test| &test.slips)
+    }
 }
 
 /// Returns a built-in suite, or the suite in a file.

@@ -35,6 +35,8 @@ pub(super) struct Grader<'a> {
     pub(super) stop: &'a Stop,
     pub(super) progress: Progress,
     pub(super) line: &'a CommandLine<'a>,
+    /// Whether each submission should have the file of `--bin`.
+    pub(super) expects_files: bool,
 }
 
 /// A task and the submission that has to pass it.
@@ -69,6 +71,11 @@ impl Grader<'_> {
             .run(test.as_ref(), &mut graded)
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
+        if self.expects_files && attempt.program_path().is_ok_and(|path| path.is_relative()) {
+            graded
+                .gaps
+                .insert(0, format!("the submission has no {}, so the one on PATH ran", graded.program));
+        }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
         if let Some(reason) = graded.reason().filter(|_| !has_own_report)

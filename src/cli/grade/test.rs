@@ -1,5 +1,6 @@
 //! The test of a task: its job, as `messenger test` resolves it, and its seeds.
 
+use std::ffi::OsString;
 use std::io;
 use std::path;
 use std::time::Duration;
@@ -7,8 +8,10 @@ use std::time::Duration;
 use super::args::{GradeArgs, SEEDS_MAX};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::{Flags, POSITIONAL};
+use crate::cli::job::slips;
 use crate::cli::job::task::{self, SUITE};
 use crate::cli::job::test::Job;
+use crate::cli::job::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
@@ -28,6 +31,8 @@ pub(super) struct Test {
     pub(super) is_shortened: bool,
     /// Why a wrong node can pass the test.
     pub(super) gap: Option<&'static str>,
+    /// The probable mistakes in the flags of the task.
+    pub(super) slips: Vec<String>,
     /// Maximum real time for one seed.
     pub(super) timeout: Duration,
 }
@@ -35,7 +40,8 @@ pub(super) struct Test {
 impl Test {
     /// Checks the options, the limits and the requirements of a task.
     pub(super) fn new(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Self> {
-        let own = task::flags(task, line)?;
+        let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
+        let (TestArgs { job: own_args, .. }, own) = line.parse(&words)?;
         if own.has("--task") || own.has("--rules") {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
         }
@@ -82,6 +88,7 @@ impl Test {
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
             is_shortened: count.is_some_and(|count| count < default),
             gap,
+            slips: slips::find(&own_args, &own, &words),
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }

@@ -16,7 +16,7 @@ pub(super) mod search;
 pub(super) mod search_args;
 pub(super) mod selection;
 mod short_help;
-mod slips;
+pub(super) mod slips;
 pub(super) mod task;
 pub(super) mod test;
 pub(super) mod test_args;

@@ -10,6 +10,7 @@ use super::flags::Flag;
 use super::own_node::Choice;
 use crate::args::whole_number;
 use crate::cli::input::read_text;
+use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::invalid;
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
@@ -93,14 +94,18 @@ impl NodesArgs {
         self.node_count.is_some() || has_names || self.node.iter().any(|name| own_node(name).is_none())
     }
 
-    /// Returns the option and the name of the only node, if that name is a number.
-    pub(super) fn number_as_name(&self) -> Option<(&'static str, usize)> {
-        let (option, name) = match (&self.nodes[..], &self.names[..], self.node_count) {
-            ([name], [], None) => ("--nodes", name),
-            ([], [name], None) => ("-n", name),
-            _ => return None,
+    /// Returns the flag with its value and the name, if the options name exactly one node.
+    pub(super) fn only_name(&self) -> Option<(String, String)> {
+        // A pipe can be read only once.
+        let can_read = self.nodes_file.as_ref().is_none_or(|file| file.is_file());
+        let names = (self.node_count.is_none() && can_read).then(|| self.names())?.ok()?;
+        let [name] = <[String; 1]>::try_from(names).ok()?;
+        let flag = match &self.nodes_file {
+            Some(file) => format!("--nodes-file {}", quoted(file.as_os_str())),
+            None if self.names.is_empty() => format!("--nodes {}", quoted(name.as_ref())),
+            None => format!("-n {}", quoted(name.as_ref())),
         };
-        Some((option, name.trim().parse().ok()?))
+        Some((flag, name))
     }
 
     /// Sets the number of nodes and the number of the first node. Also sets the names, unless they are like `n1`, `n2`, `n3`.

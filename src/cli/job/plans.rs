@@ -82,7 +82,7 @@ pub(in crate::cli) fn note_skipped(flag: &str, folder: &Path, used: &[PathBuf]) 
 }
 
 /// Whether a file is meant as a plan. It can be damaged.
-fn is_plan(file: &Path) -> bool {
+pub(super) fn is_plan(file: &Path) -> bool {
     // Reading a FIFO can block.
     let Some(Ok(text)) = file.is_file().then(|| read_text(file, PLAN_MEBIBYTES_MAX)) else { return false };
     match serde_json::from_str::<HashMap<String, &RawValue>>(&text) {

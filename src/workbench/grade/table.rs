@@ -35,7 +35,7 @@ pub(crate) struct Graded<'a> {
     pub(crate) command: Option<String>,
     /// The outcome of the last test.
     pub(crate) test: Option<Outcome>,
-    /// The [gaps](Outcome::gaps) that each test has.
+    /// The reasons why a pass shows little, such as the [gaps](Outcome::gaps) that each test has.
     pub(crate) gaps: Vec<String>,
 }
 
@@ -100,14 +100,14 @@ impl Graded<'_> {
         hint.filter(|_| matches!(self.outcome, CaseOutcome::Failed(_)))
     }
 
-    /// Returns why none of the tests shows what it is for.
     pub(crate) fn gap(&self) -> Option<&str> {
         self.gaps.first().map(String::as_str)
     }
 
     /// What qualifies a pass.
     pub(crate) fn note(&self) -> Option<&str> {
-        self.test.as_ref().filter(|_| self.is_passed())?.crossing.as_deref().or_else(|| self.gap())
+        let crossing = self.test.as_ref().and_then(|test| test.crossing.as_deref());
+        crossing.or_else(|| self.gap()).filter(|_| self.is_passed())
     }
 
     /// Returns the sentences that belong to the reason of the last test.

@@ -35,6 +35,11 @@ fn with_node(name: &str) -> Option<PathBuf> {
     python(&root.join("node.py"), NODE).map(|()| root)
 }
 
+fn write_suite(root: &Path, test: &str) {
+    let task = format!("name = 'a'\nabout = 'a'\ntest = '{test}'");
+    fs::write(root.join("suite.toml"), format!("about = 'a'\n[[task]]\n{task}")).unwrap();
+}
+
 fn read(path: &Path) -> Value {
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
@@ -392,14 +397,91 @@ fn an_error_about_a_folder_names_its_flag() {
 fn a_grade_notes_a_fault_that_has_no_effect_in_any_seed() {
     let Some(root) = with_node("idle-grade") else { return };
     for (fault, is_noted) in [("partition", true), ("pause", false)] {
-        let task =
-            format!("name = 'a'\nabout = 'a'\ntest = '-w echo --time-limit 1 --nemesis {fault}'\nseeds = 2");
-        fs::write(root.join("suite.toml"), format!("about = 'a'\n[[task]]\n{task}")).unwrap();
-        let output = run_in(&root, "grade suite.toml --sim --bin ./node.py --junit j.xml", 0);
+        write_suite(&root, &format!("-w echo --time-limit 1 --nemesis {fault}"));
+        let output = run_in(&root, "grade suite.toml --sim --seeds 2 --bin ./node.py --junit j.xml", 0);
         for text in [output, fs::read_to_string(root.join("j.xml")).unwrap()] {
             assert_eq!(text.contains("had no effect"), is_noted, "{text}");
         }
     }
+}
+
+#[test]
+fn a_grade_notes_an_idle_fault_beside_one_that_is_idle_in_some_seeds() {
+    let root = folder("two-idle-faults");
+    write_suite(&root, "-w broadcast --node-count 2 --rate 4 --time-limit 2 --nemesis partition,service");
+    assert_has(&run_in(&root, "grade suite.toml --sim --seeds 6", 0), "the fault `service` had no effect");
+}
+
+#[test]
+fn a_grade_notes_a_submission_whose_program_is_only_on_the_path() {
+    let Some(root) = with_node("program-on-path") else { return };
+    write_suite(&root, "-w echo --node-count 1 --time-limit 1");
+    for name in ["a", "b"] {
+        fs::create_dir_all(root.join("class").join(name)).unwrap();
+    }
+    fs::copy(root.join("node.py"), root.join("class/a/env")).unwrap();
+
+    let node = root.join("node.py");
+    let grade = format!("grade suite.toml --sim --submissions class --json --bin env -- {}", node.display());
+    assert_eq!(
+        run_in(&root, &grade, 0).matches("the submission has no env, so the one on PATH ran").count(),
+        1
+    );
+}
+
+#[test]
+fn a_slip_in_the_flags_has_a_note_in_each_command_and_in_junit() {
+    let Some(root) = with_node("slips") else { return };
+    fs::write(root.join("names"), "n1,n2\n").unwrap();
+    for (flags, slip) in [
+        ("--nemesis duplicate partition", Some("partition is an argument for the nodes")),
+        ("--nodes n1 n2", Some("n2 is an argument for the nodes")),
+        ("--nodes n1 --nodes n2", Some("--nodes n1 is ignored")),
+        ("-n n1,n2", Some("-n n1,n2 is one node")),
+        ("-n 5", Some("use --node-count 5")),
+        ("--nodes-file names", Some("--nodes-file names is one node with the name n1,n2")),
+        ("-n n1 -n n2", None),
+    ] {
+        let test = format!("-w echo --time-limit 1 {flags}");
+        write_suite(&root, &test);
+        for command in
+            [format!("test {test}"), format!("explore {test} --seeds 1"), "grade suite.toml".into()]
+        {
+            let output = run_in(&root, &format!("{command} --sim --junit j.xml --bin ./node.py"), 0);
+            let xml = fs::read_to_string(root.join("j.xml")).unwrap();
+            assert_eq!(xml.contains("note: "), slip.is_some(), "{command}: {xml}");
+            for text in [output, xml] {
+                assert_has(&text, slip.unwrap_or_default());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_repeated_flag_has_a_note_only_if_a_value_is_lost() {
+    let root = folder("repeated-flags");
+    let faults = "-w echo --sim --time-limit 1 --nemesis partition --nemesis duplicate";
+    assert_has(&run_in(&root, &format!("test {faults}"), 0), "--nemesis partition is ignored");
+    assert!(!run_in(&root, &format!("explore {faults} --seeds 1"), 0).contains("is ignored"));
+
+    assert_has(&run_in(&root, "explore --task 2 --task 1 --seeds 1", 0), "--task 2 is ignored");
+    assert!(!run_in(&root, "test --sim --task 3a --task 1", 0).contains("is ignored"));
+}
+
+#[test]
+fn a_word_after_the_program_is_its_argument_unless_it_is_a_second_plan() {
+    let Some(root) = with_node("second-plan") else { return };
+    assert!(!run_in(&root, &format!("{TEST} one two"), 0).contains("argument for the nodes"));
+
+    for name in ["a.json", "b.json"] {
+        fs::write(root.join(name), SHORT_PLAN).unwrap();
+    }
+    let output = run_in(&root, "test --sim --plan a.json b.json --bin ./node.py", 254);
+    assert_has(&output, "unexpected argument b.json: --plan takes one plan");
+    run_in(&root, "test --sim --plan a.json --bin ./node.py -- b.json", 0);
+
+    fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
+    assert_has(&run_in(&root, "test -w echo --sim --time-limit 1 ./other.py", 0), "a program needs --bin");
 }
 
 #[test]
@@ -462,6 +544,11 @@ fn bin_with_the_program_of_the_project_notes_the_skipped_build() {
     python(&root.join("other.py"), NODE).unwrap();
     assert_has(&run_in(&root, TEST, 0), "--bin skips the build");
     assert!(!run_in(&root, &TEST.replace("node.py", "other.py"), 0).contains("skips the build"));
+
+    let below = root.join("below");
+    fs::create_dir(&below).unwrap();
+    assert_has(&run_in(&below, &TEST.replace("./", "../"), 0), "--bin skips the build");
+    assert!(!run_in(&below, &TEST.replace("./node", "../other"), 0).contains("skips the build"));
 }
 
 #[test]

@@ -69,18 +69,21 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     // The caller reports an error in the typed words.
     let Some(mut given) = Given::parse(&command, typed).filter(Given::needs_file) else { return unchanged() };
     let typed_in = env::current_dir().unwrap_or_default();
+    let file = folder.as_deref().unwrap_or(here).join(PROJECT_FILE);
+    let read = || file::read(&file, &keys::all(program));
     if let Some(folder) = &folder {
-        if selects_program(&given.flags)
-            || !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())?
-        {
+        if selects_program(&given.flags) {
+            note_skipped_build(&read().unwrap_or_default(), folder, &given.flags);
+            return unchanged();
+        }
+        if !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())? {
             return unchanged();
         }
         place::enter(folder, &command, &mut given.flags)?;
     }
 
-    let file = folder.as_deref().unwrap_or(here).join(PROJECT_FILE);
-    let entries = file::read(&file, &keys::all(program))?;
-    note_skipped_build(&entries, &given.flags);
+    let entries = read()?;
+    note_skipped_build(&entries, here, &given.flags);
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
@@ -95,9 +98,9 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
 }
 
 /// Prints a note if `--bin` names the project's own program, which can be older than its source.
-fn note_skipped_build(entries: &[Entry], flags: &Flags) {
+fn note_skipped_build(entries: &[Entry], folder: &Path, flags: &Flags) {
     let (Some(typed), Some(_)) = (flags.value("--bin"), find(entries, "build")) else { return };
-    let own = find(entries, "bin").and_then(|bin| Path::new(bin.text().ok()?).canonicalize().ok());
+    let own = find(entries, "bin").and_then(|bin| folder.join(bin.text().ok()?).canonicalize().ok());
     if own.is_some() && !flags.has("--submissions") && own == Path::new(typed).canonicalize().ok() {
         print_note(&format_args!(
             "--bin skips the build of {PROJECT_FILE}: omit it to test the present source"
