@@ -75,6 +75,13 @@ pub(super) fn without_clients(findings: &Findings) -> Option<String> {
     Some(format!("  {} had fewer clients than nodes, so some nodes got no request", counted(seeds, "seed")))
 }
 
+/// Describes each effect that most seeds have not shown.
+pub(super) fn unobserved(findings: &Findings) -> impl Iterator<Item = String> {
+    findings.unobserved().map(|(effect, seeds)| {
+        format!("never observed in {seeds} of {}: {effect}", counted(findings.seeds, "seed"))
+    })
+}
+
 /// Lists the kinds of failures, the most frequent first.
 pub(super) fn failures(findings: &Findings) -> Vec<String> {
     let failures = &findings.failures;

@@ -26,7 +26,6 @@ use super::job::command_line::CommandLine;
 use super::job::plans::without_links;
 use super::job::search::{Search, complete_faults};
 use super::job::search_args::ExploreArgs;
-use super::job::slips;
 use super::print::junit;
 use super::print::progress::with_progress_lines;
 use super::print::terminal::verdict_status;
@@ -109,7 +108,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
             &[own_node, search.gap().as_deref(), few_clients],
-            &slips::find(&args.job, &line.flags, &line.typed),
+            &[line.warnings(), lines::unobserved(&findings).collect()].concat(),
         );
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }
@@ -135,7 +134,7 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     let Output { args, program, store, .. } = *output;
     // With `--plan`, the search is about that plan only.
     let folder = args.regressions.as_deref().filter(|_| args.job.plan.is_none());
-    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, program.own.workloads))?;
+    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, output.line))?;
     if program.driver().has_processes() {
         store.create()?;
     }
@@ -209,6 +208,7 @@ fn search_and_print(
     }
     text.push(reason.clone());
     text.extend(lines::without_clients(findings));
+    text.extend(lines::unobserved(findings).map(|note| format!("  {note}")));
     if findings.seeds > 0 {
         let coverage = Coverage::new(&seeds.swarm.fixed, findings);
         text.extend(coverage::lines(&coverage, runner.driver(), data_folder, screen(args).is_some()));

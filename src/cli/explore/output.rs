@@ -49,7 +49,7 @@ pub(super) enum Size<'a> {
 
 pub(super) struct Output<'a> {
     pub(super) args: &'a ExploreArgs,
-    line: &'a CommandLine<'a>,
+    pub(super) line: &'a CommandLine<'a>,
     pub(super) program: &'a Program<'a>,
     pub(super) subject: Subject<'a>,
     pub(super) store: &'a Store,

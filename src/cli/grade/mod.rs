@@ -27,6 +27,7 @@ use self::task::Grader;
 use super::interrupt::{catch_signals, check_signal, on_first_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::slips;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print_note, print_styled};
@@ -58,7 +59,8 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
-    note_unearned_points(args, &submissions, &tasks);
+    line.warn(slips::ignored_values(&line.flags, &line.typed));
+    note_unearned_points(args, line, &submissions, &tasks);
 
     let stop = Arc::new(Stop::default());
     on_first_signal({
@@ -84,7 +86,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
 
     // An error of one output must not prevent the others.
-    let written = write_files(args, own, &table, &tasks);
+    let written = write_files(args, line, &table, &tasks);
     if args.submissions.is_some() {
         store.note_change();
     }
@@ -106,12 +108,16 @@ fn check_folder(flag: &str, file: Option<&Path>) -> io::Result<()> {
 }
 
 /// Prints a note for each way in which a wrong program can get points.
-fn note_unearned_points(args: &GradeArgs, submissions: &[Submission], tasks: &[Checked<'_>]) {
+fn note_unearned_points(
+    args: &GradeArgs,
+    line: &CommandLine<'_>,
+    submissions: &[Submission],
+    tasks: &[Checked<'_>],
+) {
     if args.submissions.is_some() && !submission::are_named(args, submissions) {
-        print_note(
-            &"--bin and its arguments name no file in a submission's folder: unless that command runs the code in its \
-              working folder, all submissions get the points of one program",
-        );
+        let note = "--bin and its arguments name no file in a submission's folder: unless that command runs the code in its \
+                    working folder, all submissions get the points of one program";
+        line.warn([note.to_owned()]);
     }
     for checked in tasks {
         if let Some(gap) = checked.gap() {
@@ -210,14 +216,14 @@ fn grade_in_order<'a>(
 
 fn write_files(
     args: &GradeArgs,
-    own: OwnNode<'_>,
+    line: &CommandLine<'_>,
     table: &Table<'_>,
     tasks: &[Checked<'_>],
 ) -> io::Result<()> {
     let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
     let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
     let write_cases =
-        |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, own, table, tasks));
+        |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, line, table, tasks));
     let write_page =
         |_| fs::write(args.page(), page(table, &args.output.store.path)).map_err(with_path(&args.page()));
 

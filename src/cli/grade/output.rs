@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::args::GradeArgs;
 use super::suite::Checked;
-use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::command_line::CommandLine;
 use crate::cli::print::junit;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
@@ -178,21 +178,22 @@ fn task_json(graded: &Graded<'_>) -> Value {
 /// Returns a case for each task of each program. Build servers track a case by its name, which no outcome changes.
 pub(super) fn junit_cases(
     args: &GradeArgs,
-    own: OwnNode<'_>,
+    line: &CommandLine<'_>,
     table: &Table<'_>,
     tasks: &[Checked<'_>],
 ) -> Vec<Case> {
-    let own_node = own.is_built_in(args.bin.is_some()).then_some(junit::OWN_NODE);
+    let own_node = line.own.is_built_in(args.bin.is_some()).then_some(junit::OWN_NODE);
     let mut cases = Vec::new();
     for row in &table.rows {
         for (graded, checked) in row.tasks.iter().zip(tasks) {
             let is_shortened = checked.test.as_ref().is_some_and(|test| test.is_shortened);
             let shortened = is_shortened.then_some("--seeds leaves out tests of the task");
-            let gaps = [own_node, checked.gap().or_else(|| graded.gap()), shortened];
+            let gaps = [own_node, graded.gap().or_else(|| checked.gap()), shortened];
+            let notes = [&line.warnings(), checked.slips()].concat();
             cases.push(Case {
                 name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,
-                outcome: junit::with_gaps(with_command(graded), &gaps, checked.slips()),
+                outcome: junit::with_gaps(with_command(graded), &gaps, &notes),
             });
         }
     }

@@ -36,19 +36,21 @@ pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission
 
 /// Whether `--bin` or one of its arguments names a file in the folder of a submission.
 pub(super) fn are_named(args: &GradeArgs, submissions: &[Submission]) -> bool {
-    have_programs(args, submissions) || args.args.iter().any(|word| is_in_any(word.as_ref(), submissions))
+    let mut paths = args.args.iter().flat_map(|word| in_each(word.as_ref(), submissions));
+    have_programs(args, submissions) || paths.any(|path| path.exists())
 }
 
 /// Whether `--bin` names a file in the folder of a submission. Only a bare name can be a program on `PATH`.
 pub(super) fn have_programs(args: &GradeArgs, submissions: &[Submission]) -> bool {
-    args.bin.as_ref().is_some_and(|bin| {
-        is_in_any(bin.as_ref(), submissions) || (is_inside(bin.as_ref()) && bin.contains(['/', '{']))
-    })
+    let Some(bin) = &args.bin else { return false };
+    let is_path = is_inside(bin.as_ref()) && bin.contains(['/', '{']);
+    is_path || in_each(bin.as_ref(), submissions).any(|path| path.is_file())
 }
 
-fn is_in_any(path: &Path, submissions: &[Submission]) -> bool {
-    let mut folders = submissions.iter().filter_map(|submission| submission.folder.as_ref());
-    is_inside(path) && folders.any(|folder| folder.join(path).exists())
+/// Returns a path in the folder of each submission, unless it leaves that folder.
+fn in_each(path: &Path, submissions: &[Submission]) -> impl Iterator<Item = PathBuf> {
+    let folders = submissions.iter().filter_map(|submission| submission.folder.as_ref());
+    folders.filter(|_| is_inside(path)).map(move |folder| folder.join(path))
 }
 
 fn is_inside(path: &Path) -> bool {

@@ -14,7 +14,7 @@ use super::test::Test;
 use crate::cli::interrupt::check_signal;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL};
-use crate::cli::print::terminal::{NOTE, PROGRESS};
+use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
@@ -71,10 +71,12 @@ impl Grader<'_> {
             .run(test.as_ref(), &mut graded)
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
-        if self.expects_files && attempt.program_path().is_ok_and(|path| path.is_relative()) {
-            graded
-                .gaps
-                .insert(0, format!("the submission has no {}, so the one on PATH ran", graded.program));
+        let is_from_path = attempt.program_path().is_ok_and(|path| path.is_relative());
+        if self.expects_files && is_from_path && graded.is_passed() {
+            let gap =
+                format!("{} has no file {}, so the program on PATH ran", submission.name, graded.program);
+            self.progress.suspend(|| print_note(&format_args!("task {}: {gap}", task.name)));
+            graded.gaps.insert(0, gap);
         }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);

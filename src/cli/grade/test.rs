@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::args::{GradeArgs, SEEDS_MAX};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::{Flags, POSITIONAL};
-use crate::cli::job::slips;
 use crate::cli::job::task::{self, SUITE};
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
+use crate::cli::job::{plans, slips};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
@@ -41,7 +41,16 @@ impl Test {
     /// Checks the options, the limits and the requirements of a task.
     pub(super) fn new(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Self> {
         let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
-        let (TestArgs { job: own_args, .. }, own) = line.parse(&words)?;
+        let (TestArgs { job: own_args, .. }, mut own) = line.parse(&words)?;
+        slips::check_second_plan(&own)?;
+        let mut slips = slips::find(&own_args, &own, &words);
+        // A task has one test, so it runs only one plan of a folder.
+        if let Some(folder) = &own_args.plan
+            && let Some(skipped) = plans::skipped_beside(folder)
+        {
+            slips.push(skipped);
+            own = own.with("--plan", plans::plan_file(folder));
+        }
         if own.has("--task") || own.has("--rules") {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
         }
@@ -88,7 +97,7 @@ impl Test {
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
             is_shortened: count.is_some_and(|count| count < default),
             gap,
-            slips: slips::find(&own_args, &own, &words),
+            slips,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }

@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Mutex;
 
 use clap::error::ErrorKind;
 use clap::{Args, Command, FromArgMatches};
@@ -17,7 +18,7 @@ use super::result_files;
 use super::short_help::shorten;
 use crate::args::missing_equals_sign;
 use crate::cli::print::shell::{program_name, program_path, quoted};
-use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error};
+use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error, print_note};
 use crate::workbench::workload;
 
 /// A command of this program.
@@ -28,6 +29,7 @@ pub(in crate::cli) struct CommandLine<'a> {
     /// The words that the user has typed, from the subcommand on.
     pub(in crate::cli) typed: Vec<OsString>,
     pub(super) project: Project,
+    warnings: Mutex<Vec<String>>,
 }
 
 impl<'a> CommandLine<'a> {
@@ -76,7 +78,8 @@ impl<'a> CommandLine<'a> {
         });
 
         let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
-        let line = Self { own, flags, typed, project };
+        let line = Self { own, flags, typed, project, warnings: Mutex::default() };
+        line.warn(line.project.warnings.iter().cloned());
         line.prepare().map_err(|error| exit_code(Err(error)))?;
         Ok((args, line))
     }
@@ -90,6 +93,19 @@ impl<'a> CommandLine<'a> {
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
         project.prepare(flags)
+    }
+
+    /// Prints notes that say why the command can test less than the user expects.
+    pub(in crate::cli) fn warn(&self, notes: impl IntoIterator<Item = String>) {
+        for note in notes {
+            print_note(&note);
+            self.warnings.lock().expect("no thread panicked").push(note);
+        }
+    }
+
+    /// Returns the notes of [`warn`](Self::warn), for the file of `--junit`.
+    pub(in crate::cli) fn warnings(&self) -> Vec<String> {
+        self.warnings.lock().expect("no thread panicked").clone()
     }
 
     /// Parses the words of a subcommand that has a workload.

@@ -97,9 +97,11 @@ impl NodesArgs {
     /// Returns the flag with its value and the name, if the options name exactly one node.
     pub(super) fn only_name(&self) -> Option<(String, String)> {
         // A pipe can be read only once.
-        let can_read = self.nodes_file.as_ref().is_none_or(|file| file.is_file());
-        let names = (self.node_count.is_none() && can_read).then(|| self.names())?.ok()?;
-        let [name] = <[String; 1]>::try_from(names).ok()?;
+        let has_pipe = self.nodes_file.as_ref().is_some_and(|file| !file.is_file());
+        if has_pipe || self.node_count.is_some() {
+            return None;
+        }
+        let [name] = <[String; 1]>::try_from(self.names().ok()?).ok()?;
         let flag = match &self.nodes_file {
             Some(file) => format!("--nodes-file {}", quoted(file.as_os_str())),
             None if self.names.is_empty() => format!("--nodes {}", quoted(name.as_ref())),

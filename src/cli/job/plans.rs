@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::cli::input::{is_json, read_text};
 use crate::cli::print::shell::quoted;
-use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::print::terminal::invalid;
 use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::{list, with_path};
 use crate::workbench::workload::Workload;
@@ -25,11 +25,11 @@ const PLANS_MAX: usize = 10_000;
 /// Maximum files that a note names.
 const NAMES_MAX: usize = 10;
 
-/// Returns the files of `test --plan FOLDER`, or `None` if the path names one plan. Notes the files that it leaves out.
-pub(super) fn of_folder(path: &Path) -> io::Result<Option<Vec<PathBuf>>> {
+/// Returns the files that `test --plan FOLDER` runs. `None` means one plan. `warn` gets a note on the others.
+pub(super) fn of_folder(path: &Path, warn: impl FnOnce(Option<String>)) -> io::Result<Option<Vec<PathBuf>>> {
     // The report of a very long test has results, but no plan.
     if !path.is_dir() || path.join(RESULTS).exists() {
-        note_other_plans(path);
+        warn(skipped_beside(path));
         return Ok(None);
     }
 
@@ -45,50 +45,53 @@ pub(super) fn of_folder(path: &Path) -> io::Result<Option<Vec<PathBuf>>> {
             path.display()
         )));
     }
-    note_skipped("--plan", path, &files);
+    warn(skipped("--plan", path, &files));
     Ok((files != [single]).then_some(files))
 }
 
-/// Notes the other files of a folder whose `plan.json` runs alone.
-pub(super) fn note_other_plans(path: &Path) {
+/// Returns the note of [`skipped`] for a folder whose `plan.json` runs alone.
+pub(in crate::cli) fn skipped_beside(path: &Path) -> Option<String> {
     let plan = plan_file(path);
-    if path.is_dir() && plan.exists() {
-        note_skipped("--plan", path, &[plan, path.join(RESULTS)]);
-    }
+    let has_plan = path.is_dir() && plan.exists();
+    has_plan.then(|| skipped("--plan", path, &[plan, path.join(RESULTS)]))?
 }
 
-/// Names each `*.json` of a folder that is not `used`, and each subfolder with a plan.
-pub(in crate::cli) fn note_skipped(flag: &str, folder: &Path, used: &[PathBuf]) {
+/// Returns a note that names each `*.json` and each subfolder with a plan, except the `used` ones.
+pub(in crate::cli) fn skipped(flag: &str, folder: &Path, used: &[PathBuf]) -> Option<String> {
     let used: HashSet<_> = used.iter().collect();
     let describe = |path: PathBuf| {
         let name = quoted(path.file_name()?);
         if path.is_dir() {
             plan_files(&path).ok()?.iter().any(|file| is_plan(file)).then(|| name + "/")
         } else {
-            (is_json(&path) && !used.contains(&path)).then_some(name)
+            is_json(&path).then_some(name)
         }
     };
-    let entries = folder.read_dir().into_iter().flatten().flatten();
-    let mut names: Vec<_> = entries.filter_map(|entry| describe(entry.path())).collect();
+    let paths = folder.read_dir().ok()?.flatten().map(|entry| entry.path());
+    let mut names: Vec<_> = paths.filter(|path| !used.contains(path)).filter_map(describe).collect();
     names.sort();
     if names.len() > NAMES_MAX {
         let others = names.split_off(NAMES_MAX);
         names.push(format!("{} more", others.len()));
     }
-    if !names.is_empty() {
-        let folder = quoted(folder.as_os_str());
-        print_note(&format_args!("{flag} {folder}: these do not run: {}", list(names)));
-    }
+    (!names.is_empty()).then(|| format!("{flag} {} skips {}", quoted(folder.as_os_str()), list(names)))
 }
 
 /// Whether a file is meant as a plan. It can be damaged.
 pub(super) fn is_plan(file: &Path) -> bool {
     // Reading a FIFO can block.
-    let Some(Ok(text)) = file.is_file().then(|| read_text(file, PLAN_MEBIBYTES_MAX)) else { return false };
-    match serde_json::from_str::<HashMap<String, &RawValue>>(&text) {
-        // The `workload` of results is an object.
+    if !is_json(file) || !file.is_file() {
+        return false;
+    }
+    let text = read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
+    // The output of `--json` can have several values, and its `workload` is an object.
+    let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(&text));
+    match first {
         Ok(fields) => fields.get("workload").is_some_and(|value| value.get().starts_with('"')),
-        Err(error) => !error.is_data() && text.contains("\"workload\""),
+        Err(error) if error.is_data() => false,
+        Err(_) => text
+            .split_once("\"workload\"")
+            .is_some_and(|(_, rest)| rest.trim_start_matches([':', ' ']).starts_with('"')),
     }
 }
 

@@ -82,7 +82,7 @@ impl Search {
             return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
         }
         if let Some(plan) = &args.job.plan {
-            plans::note_other_plans(plan);
+            line.warn(plans::skipped_beside(plan));
         } else if let Some(folder) = &args.regressions {
             slips::check_regressions(folder, line);
         }

@@ -8,7 +8,7 @@ use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
 use super::{last, origin, plans, slips, task};
-use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::with_path;
@@ -39,7 +39,7 @@ impl<'a> Jobs<'a> {
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
             if spread != Distribution::Constant && !has_latency {
-                print_note(&"--latency-dist has no effect without --latency");
+                line.warn(["--latency-dist has no effect without --latency".to_owned()]);
             }
             job.check().map(|()| job)
         };
@@ -60,7 +60,8 @@ impl<'a> Jobs<'a> {
         };
 
         let folder = args.job.plan.as_deref();
-        let Some(files) = folder.map_or(Ok(None), plans::of_folder)? else {
+        let Some(files) = folder.map_or(Ok(None), |path| plans::of_folder(path, |note| line.warn(note)))?
+        else {
             return Ok(Self::Tests(vec![job(flags)?]));
         };
         origin::check(folder, None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;

@@ -5,14 +5,16 @@ use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
-use super::flags::{Flag, Flags, POSITIONAL, values_of};
+use super::flags::{Flags, NODE_ARGS, POSITIONAL, values_of};
+use super::nodes::names_nodes;
 use super::options::JobArgs;
 use super::plans::{is_plan, plan_file};
 use super::project::REGRESSIONS;
-use super::task;
+use super::task::{self, TASK_FLAGS};
 use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::workbench::workload;
+use crate::workbench::workload::properties::Form;
+use crate::workbench::workload::{self, properties};
 
 const SSH_OPTIONS: [&str; 7] = [
     "--username",
@@ -24,21 +26,36 @@ const SSH_OPTIONS: [&str; 7] = [
     "--logging-json",
 ];
 
-/// Flags that can keep only their last value, although a user can expect a test for each.
-const OF_ONE_VALUE: [&str; 9] = [
+/// Flags of which only the last value applies, unless a subcommand collects them.
+const OF_ONE_VALUE: [&str; 10] = [
+    "-w",
     "--plan",
     "--task",
     "--nemesis",
     "--consistency-models",
     "--nodes",
+    "--node-count",
     "--regressions",
     "--bin",
-    "--workload",
-    "-w",
+    "--submissions",
+];
+
+/// Flags that select or change tests, and that a node is unlikely to have.
+const NOT_OF_NODES: [&str; 9] = [
+    "--task",
+    "--plan",
+    "--last",
+    "--nemesis",
+    "--fault",
+    "--consistency-models",
+    "--node-count",
+    "--time-limit",
+    "--test-count",
 ];
 
 /// Refuses an argument for the nodes that is meant as something else, and prints notes for the other slips.
 pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
+    check_second_plan(&line.flags)?;
     if let Some(first) = args.positional.first() {
         check_positional(first, args, line)?;
     }
@@ -52,18 +69,33 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
         ));
     }
 
-    for slip in find(args, &line.flags, &line.typed) {
-        print_note(&slip);
-    }
+    line.warn(find(args, &line.flags, &line.typed));
     Ok(())
 }
 
-/// Describes each slip that makes a test smaller than it looks. `args` and `flags` are the result of the `typed` words.
+/// Describes the probable mistakes in the flags of a test. `args` and `flags` result from the `typed` words.
 pub(in crate::cli) fn find(args: &JobArgs, flags: &Flags, typed: &[OsString]) -> Vec<String> {
-    let mut slips = Vec::from_iter(single_node(args));
-    slips.extend(stray_words(flags, typed));
-    for name in OF_ONE_VALUE.into_iter().filter(|name| flags.only(&[name]).iter().count() <= 1) {
-        let mut values = values_of(name, typed);
+    let slips = [
+        single_node(args),
+        unused_names(flags),
+        unused_models(args, flags, typed),
+        stray_words(args),
+        flag_after_hyphens(typed),
+    ];
+    slips.into_iter().flatten().chain(ignored_values(flags, typed)).collect()
+}
+
+/// Describes each value that a later use of its flag has replaced.
+pub(in crate::cli) fn ignored_values(flags: &Flags, typed: &[OsString]) -> Vec<String> {
+    let shorten = |word: &OsString| match word.to_str().and_then(|word| word.strip_prefix("--workload")) {
+        Some(value) => format!("-w{value}").into(),
+        None => word.clone(),
+    };
+    let typed: Vec<OsString> = typed.iter().map(shorten).collect();
+
+    let mut slips = Vec::new();
+    for name in OF_ONE_VALUE.into_iter().filter(|name| flags.only(&[name]).iter().count() == 1) {
+        let mut values = values_of(name, &typed);
         let Some(last) = values.pop() else { continue };
         for ignored in values.iter().filter(|value| **value != last) {
             let [ignored, last] = [ignored, &last].map(|value| quoted(value));
@@ -78,7 +110,7 @@ fn single_node(args: &JobArgs) -> Option<String> {
     let (flag, name) = args.nodes.only_name()?;
     let advice = if name.parse::<usize>().is_ok() {
         format!("for a number of nodes, use --node-count {name}")
-    } else if name.contains([',', ' ', '\t']) {
+    } else if [",", " ", "\t", "..", "n0-", "n1-"].iter().any(|mark| name.contains(mark)) {
         "for several nodes, use --nodes with commas".to_owned()
     } else {
         return None;
@@ -86,27 +118,42 @@ fn single_node(args: &JobArgs) -> Option<String> {
     Some(format!("{flag} is one node with the name {}: {advice}", quoted(name.as_ref())))
 }
 
-/// Describes the arguments for the nodes that look like a part of a flag. Those after `--bin PROGRAM` do not.
-fn stray_words(flags: &Flags, typed: &[OsString]) -> Vec<String> {
-    let has_bin = !values_of("--bin", typed).is_empty();
-    let starts_arguments = |flag: &Flag| flag.name == POSITIONAL || (flag.name == "--bin" && has_bin);
-    let describe = |(flag, previous): (&Flag, Option<&Flag>)| {
-        let word = flag.value.as_ref().filter(|_| flag.name == POSITIONAL)?;
-        let has_dash = word.to_string_lossy().starts_with(['–', '—']);
-        let word = quoted(word);
-        if has_dash {
-            Some(format!(
-                "{word} starts with a dash, not with two hyphens, so it is an argument for the nodes"
-            ))
-        } else if previous.is_none_or(starts_arguments) {
-            None
-        } else {
-            Some(format!(
-                "{word} is an argument for the nodes: a list needs commas, and a program needs --bin"
-            ))
-        }
-    };
-    flags.iter().zip([None].into_iter().chain(flags.iter().map(Some))).filter_map(describe).collect()
+fn unused_names(flags: &Flags) -> Option<String> {
+    let count = flags.only(&["--node-count"]);
+    let names = flags.without(&["--node-count"]).filter(names_nodes);
+    (!count.is_empty() && !names.is_empty()).then(|| format!("{count} replaces {names}"))
+}
+
+/// Describes typed consistency models in a test of a workload that has no use for them.
+fn unused_models(args: &JobArgs, flags: &Flags, typed: &[OsString]) -> Option<String> {
+    let workload = workload::by_name(args.load.workload.0.name())?;
+    let is_unused = !values_of("--consistency-models", typed).is_empty()
+        && flags.only(&TASK_FLAGS).is_empty()
+        && !matches!(properties(workload).form, Form::Transactions);
+    is_unused.then(|| format!("--consistency-models has no effect: the workload is {}", workload.name()))
+}
+
+/// Describes the arguments for the nodes that lack `--`, except the script in `--bin python3 node.py`.
+fn stray_words(args: &JobArgs) -> Option<String> {
+    let has_interpreter = args.bin.as_ref().is_some_and(|bin| bin.is_absolute() || !bin.exists());
+    let has_script = has_interpreter && Path::new(args.positional.first()?).exists();
+    let words = &args.positional[usize::from(has_script)..];
+
+    let first = words.first()?;
+    if first.to_string_lossy().starts_with(['–', '—']) {
+        let word = quoted(first);
+        return Some(format!(
+            "{word} starts with a dash, not with two hyphens, so it is an argument for the nodes"
+        ));
+    }
+    let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
+    Some(format!("words without a flag are arguments for the nodes: {}", words.join(" ")))
+}
+
+fn flag_after_hyphens(typed: &[OsString]) -> Option<String> {
+    let node_args = &typed[typed.iter().position(|word| word == NODE_ARGS)? + 1..];
+    let name = NOT_OF_NODES.into_iter().find(|name| !values_of(name, node_args).is_empty())?;
+    Some(format!("{name} follows `--`, so it is an argument for the nodes"))
 }
 
 /// Notes a missing folder of `--regressions`. A project lacks its default folder until the first failure.
@@ -114,9 +161,19 @@ pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) {
     let is_default = folder.ends_with(REGRESSIONS) && values_of("--regressions", &line.typed).is_empty();
     if !is_default && !folder.exists() {
         let folder = quoted(folder.as_os_str());
-        print_note(&format_args!(
-            "--regressions {folder}: there is no such folder yet, so no saved plan runs"
-        ));
+        line.warn([format!("--regressions {folder}: there is no such folder yet, so no saved plan runs")]);
+    }
+}
+
+/// Refuses a plan that follows the value of `--plan`, as after a shell has expanded `--plan saved/*.json`.
+pub(in crate::cli) fn check_second_plan(flags: &Flags) -> io::Result<()> {
+    let next = flags.iter().skip_while(|flag| flag.name != "--plan").nth(1);
+    match next.filter(|flag| flag.name == POSITIONAL).and_then(|flag| flag.value.as_ref()) {
+        Some(word) if is_plan(&plan_file(word.as_ref())) => Err(invalid(format!(
+            "unexpected argument {}: --plan takes one plan, or one folder of plans",
+            quoted(word)
+        ))),
+        _ => Ok(()),
     }
 }
 
@@ -124,14 +181,6 @@ pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) {
 fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
     let text = word.to_string_lossy().into_owned();
     let is_typed = |options: &[&str]| options.iter().any(|option| !values_of(option, &line.typed).is_empty());
-    // A shell expands `--plan saved/*.json` to such words.
-    if is_typed(&["--plan"]) && is_plan(&plan_file(word.as_ref())) {
-        return Err(invalid(format!(
-            "unexpected argument {}: --plan takes one plan, or one folder of plans",
-            quoted(word)
-        )));
-    }
-
     let has_test = is_typed(&["-w", "--workload", "--task", "--plan", "--last"]);
     let is_for_program = if is_typed(&["--bin"]) {
         has_test || text.parse::<u64>().is_ok()

@@ -21,14 +21,14 @@ pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
     Case { name: name.to_owned(), took: Duration::ZERO, outcome: CaseOutcome::Error(error.to_string()) }
 }
 
-/// Adds to a pass the reasons why it shows little about the user's program, and the slips in its flags.
+/// Adds to a pass the reasons why it shows little about the user's program, and then notes.
 pub(in crate::cli) fn with_gaps(
     outcome: CaseOutcome,
     gaps: &[Option<&str>],
-    slips: &[String],
+    notes: &[String],
 ) -> CaseOutcome {
     let gaps = gaps.iter().flatten().map(|gap| format!("not verified: {gap}"));
-    let lines: Vec<_> = gaps.chain(slips.iter().map(|slip| format!("note: {slip}"))).collect();
+    let lines: Vec<_> = gaps.chain(notes.iter().map(|note| format!("note: {note}"))).collect();
     if outcome.is_passed() && !lines.is_empty() { CaseOutcome::Unverified(lines.join("\n")) } else { outcome }
 }
 

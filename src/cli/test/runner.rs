@@ -8,7 +8,6 @@ use super::progress::Progress;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::origin::Origin;
-use crate::cli::job::slips;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
@@ -248,8 +247,11 @@ impl<'a> Runner<'a> {
         let own_node = job.program.is_built_in().then_some(junit::OWN_NODE);
         let changed = job.task.as_ref().and_then(Exercise::gap);
         let gaps = [own_node, changed.as_deref(), ended.unverified.as_deref().or_else(|| job.gap())];
-        let slips = slips::find(&self.args.job, &self.line.flags, &self.line.typed);
-        Case { name, took, outcome: junit::with_gaps(junit::outcome(outcome, footer), &gaps, &slips) }
+        Case {
+            name,
+            took,
+            outcome: junit::with_gaps(junit::outcome(outcome, footer), &gaps, &self.line.warnings()),
+        }
     }
 
     /// Returns `None` if the output has its full form.

@@ -21,8 +21,8 @@ use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::text::format::{printable, seconds};
-use crate::workbench::verdict::Results;
 use crate::workbench::verdict::why::Why;
+use crate::workbench::verdict::{Results, unobserved_effect};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::{Failure, World};
@@ -53,6 +53,8 @@ pub struct Tried {
     pub(crate) has_connected_nodes: bool,
     pub(crate) has_messages_between_nodes: bool,
     pub(crate) has_calls_to_services: bool,
+    /// The effects that no operation has shown, such as `a write`.
+    pub(crate) unobserved: Vec<String>,
     /// The texts of [`sometimes!`](crate::sometimes), and whether each condition was ever true.
     pub sometimes: BTreeMap<String, bool>,
 }
@@ -174,6 +176,7 @@ impl Tried {
             has_connected_nodes: world.waits().has_connected_nodes,
             has_messages_between_nodes: world.has_messages_between_nodes(),
             has_calls_to_services: world.has_calls_to_services(),
+            unobserved: results.notes.iter().filter_map(|note| unobserved_effect(note)).collect(),
             sometimes: world.sometimes().clone(),
         }
     }

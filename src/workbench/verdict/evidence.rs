@@ -10,6 +10,9 @@ use crate::workbench::text::format::counted;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{Workload, properties};
 
+/// The start of each note on an effect that no operation has shown.
+pub(super) const NEVER_OBSERVED: &str = "never observed: ";
+
 const READ: &str = "read";
 
 /// The kinds of operations that write.
@@ -140,7 +143,7 @@ pub(super) fn kinds_without_success(history: &[Invocation], workload: &dyn Workl
         *has_succeeded.entry(invocation.operation.f).or_insert(false) |= has_result(invocation);
     }
     has_succeeded.retain(|_, has_succeeded| !*has_succeeded);
-    has_succeeded.into_keys().map(|f| format!("never observed: a successful {f}")).collect()
+    has_succeeded.into_keys().map(|f| format!("{NEVER_OBSERVED}a successful {f}")).collect()
 }
 
 /// Returns notes on effects that no operation showed. A weak model can allow a node that stores or replicates nothing.
@@ -149,7 +152,13 @@ pub(super) fn never_observed(history: &[Invocation]) -> impl Iterator<Item = Str
     effects
         .into_iter()
         .filter_map(|missing| missing(history))
-        .map(|effect| format!("never observed: {effect}"))
+        .map(|effect| format!("{NEVER_OBSERVED}{effect}"))
+}
+
+/// Returns the effect of such a note without its details. There are few such texts, because none has a count.
+pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
+    let effect = note.strip_prefix(NEVER_OBSERVED)?.split(';').next()?;
+    (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())
 }
 
 /// Describes the history if its clients only read or dequeue.

@@ -1,5 +1,6 @@
 //! Finds the reasons for the verdict among the results of a test.
 
+use super::evidence::NEVER_OBSERVED;
 use super::logged::{Deadlines, Logged};
 use super::reason::{self, Purpose, Reason};
 use super::{Results, effects, faults, requirement, silence};
@@ -153,7 +154,7 @@ impl Results {
     fn accept_short_plan(&mut self, world: &World) {
         self.stats.verdict = Verdict::Valid;
         let unobserved = std::mem::take(&mut self.stats.without_success).into_keys();
-        self.notes.extend(unobserved.map(|kind| format!("never observed: a successful {kind}")));
+        self.notes.extend(unobserved.map(|kind| format!("{NEVER_OBSERVED}a successful {kind}")));
 
         let operations =
             world.history().iter().filter(|invocation| !invocation.is_final && !invocation.is_probe);

@@ -26,6 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::errors::ErrorLine;
+pub(crate) use self::evidence::unobserved_effect;
 use self::logged::Logged;
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;

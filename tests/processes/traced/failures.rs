@@ -333,7 +333,10 @@ fn a_file_with_the_name_of_a_reports_plan_hides_no_other_plan() {
     fs::write(root.join("saved/LOST.JSON"), r#"{"workload": "broadcast", "time_limit": "3s"}"#).unwrap();
     assert_has(&run_in(&root, test, 1), "1 of 2 plans passed");
     let search = run_in(&root, "explore --plan saved --seeds 1 --bin ./node.py", 0);
-    assert_has(&search, "--plan saved: these do not run: LOST.JSON and package.json");
+    assert_has(&search, "--plan saved skips LOST.JSON and package.json");
+
+    write_suite(&root, "--plan saved");
+    assert_has(&run_in(&root, "grade suite.toml --sim --bin ./node.py", 0), "--plan saved skips LOST.JSON");
 }
 
 #[test]
@@ -341,8 +344,12 @@ fn a_damaged_plan_beside_a_plan_json_is_an_error() {
     let root = folder("damaged-plan");
     fs::write(root.join("plan.json"), SHORT_PLAN).unwrap();
     fs::write(root.join("tsconfig.json"), "// a comment\n{}").unwrap();
-    fs::write(root.join("out.json"), r#"{"workload": {"name": "echo"}}"#).unwrap();
-    assert_has(&run_in(&root, "test --sim --plan .", 0), "these do not run: out.json and tsconfig.json");
+    fs::write(root.join("out.json"), r#"{"workload": {"name": "echo"}}"#.repeat(2)).unwrap();
+    fs::write(root.join("cut.json"), r#"{"workload": {"name""#).unwrap();
+    assert_has(
+        &run_in(&root, "test --sim --plan .", 0),
+        "--plan . skips cut.json, out.json and tsconfig.json",
+    );
 
     let conflict = format!("<<<<<<< HEAD\n{SHORT_PLAN}");
     for damaged in [&SHORT_PLAN[..25], r#"{"workload": "echo",}"#, &conflict] {
@@ -357,15 +364,19 @@ fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
     fs::create_dir_all(root.join("saved/old")).unwrap();
     fs::create_dir(root.join("saved/empty")).unwrap();
     fs::write(root.join("saved/a.json"), SHORT_PLAN).unwrap();
-    let commands = ["test --sim --plan saved", "explore -w echo --seeds 1 --regressions saved"];
+    let commands = [
+        "test --sim --plan saved --junit j.xml",
+        "explore -w echo --seeds 1 --regressions saved --junit j.xml",
+    ];
     for command in commands {
-        assert!(!run_in(&root, command, 0).contains("do not run"));
+        assert!(!run_in(&root, command, 0).contains(" skips "));
     }
 
     fs::write(root.join("saved/.b.json"), SHORT_PLAN).unwrap();
     fs::write(root.join("saved/old/plan.json"), SHORT_PLAN).unwrap();
     for command in commands {
-        assert_has(&run_in(&root, command, 0), " saved: these do not run: .b.json and old/\n");
+        assert_has(&run_in(&root, command, 0), " saved skips .b.json and old/\n");
+        assert_has(&fs::read_to_string(root.join("j.xml")).unwrap(), " saved skips .b.json and old/");
     }
 
     for (count, end) in [(8, ".b.json and old/\n"), (9, ".b.json and 1 more\n")] {
@@ -374,12 +385,12 @@ fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
     }
 
     let report = "test --sim --plan store/latest";
-    assert!(!run_in(&root, report, 0).contains("do not run"));
+    assert!(!run_in(&root, report, 0).contains(" skips "));
     fs::write(root.join("store/latest/edited.json"), SHORT_PLAN).unwrap();
-    assert_has(&run_in(&root, report, 0), "these do not run: edited.json\n");
+    assert_has(&run_in(&root, report, 0), "skips edited.json\n");
 
     fs::write(root.join("saved/results.json"), "{}").unwrap();
-    assert!(!run_in(&root, commands[0], 254).contains("do not run"));
+    assert!(!run_in(&root, commands[0], 254).contains(" skips "));
 }
 
 #[test]
@@ -419,14 +430,15 @@ fn a_grade_notes_a_submission_whose_program_is_only_on_the_path() {
     for name in ["a", "b"] {
         fs::create_dir_all(root.join("class").join(name)).unwrap();
     }
-    fs::copy(root.join("node.py"), root.join("class/a/env")).unwrap();
-
+    fs::create_dir(root.join("class/b/env")).unwrap();
     let node = root.join("node.py");
-    let grade = format!("grade suite.toml --sim --submissions class --json --bin env -- {}", node.display());
-    assert_eq!(
-        run_in(&root, &grade, 0).matches("the submission has no env, so the one on PATH ran").count(),
-        1
-    );
+    let grade = format!("grade suite.toml --sim --submissions class --bin env -- {}", node.display());
+    assert!(!run_in(&root, &grade, 0).contains("on PATH"));
+
+    fs::copy(&node, root.join("class/a/env")).unwrap();
+    let output = run_in(&root, &grade, 0);
+    assert_has(&output, "task a: b has no file env, so the program on PATH ran");
+    assert!(!output.contains("a has no file"), "{output}");
 }
 
 #[test]
@@ -434,12 +446,17 @@ fn a_slip_in_the_flags_has_a_note_in_each_command_and_in_junit() {
     let Some(root) = with_node("slips") else { return };
     fs::write(root.join("names"), "n1,n2\n").unwrap();
     for (flags, slip) in [
-        ("--nemesis duplicate partition", Some("partition is an argument for the nodes")),
-        ("--nodes n1 n2", Some("n2 is an argument for the nodes")),
+        ("--nemesis duplicate partition", Some("arguments for the nodes: partition")),
+        ("--nodes n1 n2", Some("arguments for the nodes: n2")),
+        ("–isolate", Some("starts with a dash")),
+        ("--nodes n1,n2 --node-count 1", Some("--node-count 1 replaces --nodes n1,n2")),
+        ("--consistency-models serializable", Some("has no effect: the workload is echo")),
         ("--nodes n1 --nodes n2", Some("--nodes n1 is ignored")),
         ("-n n1,n2", Some("-n n1,n2 is one node")),
         ("-n 5", Some("use --node-count 5")),
         ("--nodes-file names", Some("--nodes-file names is one node with the name n1,n2")),
+        ("--nodes n1-n5", Some("is one node")),
+        ("-n node-1", None),
         ("-n n1 -n n2", None),
     ] {
         let test = format!("-w echo --time-limit 1 {flags}");
@@ -449,9 +466,8 @@ fn a_slip_in_the_flags_has_a_note_in_each_command_and_in_junit() {
         {
             let output = run_in(&root, &format!("{command} --sim --junit j.xml --bin ./node.py"), 0);
             let xml = fs::read_to_string(root.join("j.xml")).unwrap();
-            assert_eq!(xml.contains("note: "), slip.is_some(), "{command}: {xml}");
             for text in [output, xml] {
-                assert_has(&text, slip.unwrap_or_default());
+                assert_eq!(text.contains(slip.unwrap_or("note: ")), slip.is_some(), "{command}: {text}");
             }
         }
     }
@@ -464,24 +480,53 @@ fn a_repeated_flag_has_a_note_only_if_a_value_is_lost() {
     assert_has(&run_in(&root, &format!("test {faults}"), 0), "--nemesis partition is ignored");
     assert!(!run_in(&root, &format!("explore {faults} --seeds 1"), 0).contains("is ignored"));
 
+    let workloads = "test -w g-set --workload=echo --sim --time-limit 1";
+    assert_has(&run_in(&root, workloads, 0), "-w g-set is ignored");
+    write_suite(&root, "-w echo --time-limit 1");
+    assert_has(&run_in(&root, "grade suite.toml --bin ./a --bin ./b", 1), "--bin ./a is ignored");
+
     assert_has(&run_in(&root, "explore --task 2 --task 1 --seeds 1", 0), "--task 2 is ignored");
     assert!(!run_in(&root, "test --sim --task 3a --task 1", 0).contains("is ignored"));
 }
 
 #[test]
-fn a_word_after_the_program_is_its_argument_unless_it_is_a_second_plan() {
-    let Some(root) = with_node("second-plan") else { return };
-    assert!(!run_in(&root, &format!("{TEST} one two"), 0).contains("argument for the nodes"));
+fn an_argument_for_the_nodes_has_a_note_if_it_can_be_meant_for_the_test() {
+    let Some(root) = with_node("node-arguments") else { return };
+    let is_noted = |command: &str| run_in(&root, command, 0).contains("for the nodes");
+    assert!(is_noted(&format!("{TEST} broadcast")));
+    assert!(is_noted(&format!("{TEST} -- --task=3c")));
+    assert!(!is_noted(&format!("{TEST} -- broadcast --seed 1")));
+    assert!(!is_noted("test -w echo --bin env --sim --time-limit 1 ./node.py"));
 
-    for name in ["a.json", "b.json"] {
+    fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
+    assert!(is_noted("test -w echo --sim --time-limit 1 ./node.py"));
+}
+
+#[test]
+fn a_second_plan_after_the_flag_is_an_error() {
+    let Some(root) = with_node("second-plan") else { return };
+    for name in ["a.json", "b.json", "script.py"] {
         fs::write(root.join(name), SHORT_PLAN).unwrap();
     }
     let output = run_in(&root, "test --sim --plan a.json b.json --bin ./node.py", 254);
     assert_has(&output, "unexpected argument b.json: --plan takes one plan");
-    run_in(&root, "test --sim --plan a.json --bin ./node.py -- b.json", 0);
+    run_in(&root, "test --sim --plan a.json script.py --bin ./node.py", 0);
+    run_in(&root, "test --sim --plan a.json --bin ./node.py b.json", 0);
 
-    fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
-    assert_has(&run_in(&root, "test -w echo --sim --time-limit 1 ./other.py", 0), "a program needs --bin");
+    write_suite(&root, "--plan a.json b.json");
+    assert_has(&run_in(&root, "grade suite.toml --sim --bin ./node.py", 254), "--plan takes one plan");
+}
+
+#[test]
+fn a_search_and_its_merge_name_what_most_seeds_have_not_observed() {
+    let root = folder("unobserved");
+    for (rate, is_noted) in [(0, true), (20, false)] {
+        let search = format!("explore -w g-counter --rate {rate} --seeds 2 --summary s.json --junit j.xml");
+        let [output, merged] = [&search, "merge s.json"].map(|command| run_in(&root, command, 0));
+        for text in [output, merged, fs::read_to_string(root.join("j.xml")).unwrap()] {
+            assert_eq!(text.contains("never observed in 2 of 2 seeds: a write"), is_noted, "{text}");
+        }
+    }
 }
 
 #[test]
@@ -547,7 +592,10 @@ fn bin_with_the_program_of_the_project_notes_the_skipped_build() {
 
     let below = root.join("below");
     fs::create_dir(&below).unwrap();
-    assert_has(&run_in(&below, &TEST.replace("./", "../"), 0), "--bin skips the build");
+    let output = run_in(&below, &format!("{} --junit j.xml", TEST.replace("./", "../")), 0);
+    for text in [output, fs::read_to_string(below.join("j.xml")).unwrap()] {
+        assert_has(&text, "--bin skips the build");
+    }
     assert!(!run_in(&below, &TEST.replace("./node", "../other"), 0).contains("skips the build"));
 }
 

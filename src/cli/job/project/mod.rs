@@ -32,6 +32,8 @@ pub(super) struct Project {
     /// The folder of the file, if the command was typed in a subfolder. This process has entered it.
     pub(super) folder: Option<PathBuf>,
     pub(super) build: Option<Build>,
+    /// Why the command can test another program than the user expects.
+    pub(super) warnings: Vec<String>,
     /// The key `sim = true`, if it applies to the program of the file.
     sim: Option<Entry>,
 }
@@ -73,8 +75,8 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let read = || file::read(&file, &keys::all(program));
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
-            note_skipped_build(&read().unwrap_or_default(), folder, &given.flags);
-            return unchanged();
+            let warnings = Vec::from_iter(skipped_build(&read().unwrap_or_default(), folder, &given.flags));
+            return Ok((typed.to_vec(), Project { warnings, ..Project::default() }));
         }
         if !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())? {
             return unchanged();
@@ -83,47 +85,41 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
 
     let entries = read()?;
-    note_skipped_build(&entries, here, &given.flags);
+    let mut warnings = Vec::from_iter(skipped_build(&entries, here, &given.flags));
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
         announce(&file, &entries, &Flags::of(&command, &matches), given.flag("bin").is_some())?;
     }
     if let Some(folder) = &folder {
-        note_namesake(&entries, &typed_in, folder);
+        warnings.extend(namesake(&entries, &typed_in, folder));
     }
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, sim }))
+    Ok((words, Project { folder, build, warnings, sim }))
 }
 
-/// Prints a note if `--bin` names the project's own program, which can be older than its source.
-fn note_skipped_build(entries: &[Entry], folder: &Path, flags: &Flags) {
-    let (Some(typed), Some(_)) = (flags.value("--bin"), find(entries, "build")) else { return };
-    let own = find(entries, "bin").and_then(|bin| folder.join(bin.text().ok()?).canonicalize().ok());
-    if own.is_some() && !flags.has("--submissions") && own == Path::new(typed).canonicalize().ok() {
-        print_note(&format_args!(
-            "--bin skips the build of {PROJECT_FILE}: omit it to test the present source"
-        ));
-    }
+/// Returns a note if `--bin` names the project's own program, which can be older than its source.
+fn skipped_build(entries: &[Entry], folder: &Path, flags: &Flags) -> Option<String> {
+    let typed = Path::new(flags.value("--bin")?).canonicalize().ok()?;
+    let own = folder.join(find(entries, "bin")?.text().ok()?).canonicalize().ok()?;
+    (own == typed && find(entries, "build").is_some() && !flags.has("--submissions"))
+        .then(|| format!("--bin skips the build of {PROJECT_FILE}: omit it to test the present source"))
 }
 
-/// Prints a note if the user's folder has a file with the name of the project's program.
+/// Returns a note if the user's folder has a file with the name of the project's program.
 ///
 /// The other lines of the output would seem to name that file.
-fn note_namesake(entries: &[Entry], typed_in: &Path, folder: &Path) {
+fn namesake(entries: &[Entry], typed_in: &Path, folder: &Path) -> Option<String> {
     let program = entries.iter().filter(|entry| matches!(&*entry.key, "bin" | "args"));
     let mut words = program.flat_map(|entry| match &entry.value {
         Value::Text(word) => slice::from_ref(word),
         Value::List(words) => words,
         Value::Switch(_) => &[],
     });
-    if let Some(name) = words.find(|word| Path::new(word).is_relative() && typed_in.join(word).is_file()) {
-        print_note(&format_args!(
-            "testing {}: to test the one in this folder, pass --bin",
-            folder.join(name.trim_start_matches("./")).display()
-        ));
-    }
+    let name = words.find(|word| Path::new(word).is_relative() && typed_in.join(word).is_file())?;
+    let tested = folder.join(name.trim_start_matches("./"));
+    Some(format!("testing {}: to test the one in this folder, pass --bin", tested.display()))
 }
 
 /// Whether a command with these flags would read a project file in this folder.

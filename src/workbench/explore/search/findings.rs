@@ -40,6 +40,9 @@ pub(crate) struct Findings {
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
     pub(crate) without_clients: usize,
+    /// For each [effect](Tried::unobserved), the number of seeds that have not shown it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unobserved: BTreeMap<String, usize>,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -104,8 +107,11 @@ impl Findings {
         self.simulated += Duration::from(tried.simulated);
 
         self.effects.add(Effects::of(tried));
+        for effect in &tried.unobserved {
+            add_count(&mut self.unobserved, effect.clone(), 1);
+        }
         for (&fault, &count) in &tried.faults {
-            self.add_faults(fault.to_owned(), count);
+            add_count(&mut self.faults, fault.to_owned(), count);
         }
         for (text, &occurred) in &tried.sometimes {
             self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
@@ -141,14 +147,22 @@ impl Findings {
         self.messages = self.messages.saturating_add(shard.messages);
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.effects.add(shard.effects);
+        for (effect, seeds) in shard.unobserved {
+            add_count(&mut self.unobserved, effect, seeds);
+        }
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);
         for (fault, count) in shard.faults {
-            self.add_faults(fault, count);
+            add_count(&mut self.faults, fault, count);
         }
         for (text, sometimes) in shard.sometimes {
             self.add_sometimes(text, sometimes);
         }
+    }
+
+    /// Returns the effects that most seeds have not shown, each with the number of these seeds.
+    pub(crate) fn unobserved(&self) -> impl Iterator<Item = (&String, &usize)> {
+        self.unobserved.iter().filter(|&(_, &seeds)| seeds > self.seeds / 2)
     }
 
     pub(super) fn add_outside_peers(&mut self, peers: impl IntoIterator<Item = String>) {
@@ -162,11 +176,6 @@ impl Findings {
     pub(crate) fn outside_peers(&self) -> Vec<&str> {
         let more = (self.outside_peers.len() > OUTSIDE_PEERS_MAX).then_some("…");
         self.outside_peers.iter().take(OUTSIDE_PEERS_MAX).map(String::as_str).chain(more).collect()
-    }
-
-    fn add_faults(&mut self, fault: String, count: usize) {
-        let sum = self.faults.entry(fault).or_default();
-        *sum = sum.saturating_add(count);
     }
 
     fn add_sometimes(&mut self, text: String, added: Sometimes) {
@@ -184,4 +193,9 @@ impl Findings {
             _ => Verdict::Unknown,
         }
     }
+}
+
+fn add_count(counts: &mut BTreeMap<String, usize>, key: String, count: usize) {
+    let sum = counts.entry(key).or_default();
+    *sum = sum.saturating_add(count);
 }
