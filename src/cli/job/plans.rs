@@ -25,19 +25,32 @@ const PLANS_MAX: usize = 10_000;
 /// Maximum files that a note names.
 const NAMES_MAX: usize = 10;
 
-/// Returns the files that `test --plan FOLDER` runs. `None` means one plan. `warn` gets a note on the others.
-pub(super) fn of_folder(path: &Path, warn: impl FnOnce(Option<String>)) -> io::Result<Option<Vec<PathBuf>>> {
+/// What `test --plan` runs.
+pub(super) struct Selection {
+    /// The plans of a folder. `None` if the path names one plan.
+    pub(super) files: Option<Vec<PathBuf>>,
+    /// A note on the files that do not run.
+    pub(super) skipped: Option<String>,
+}
+
+pub(super) fn select(path: &Path) -> io::Result<Selection> {
     // The report of a very long test has results, but no plan.
     if !path.is_dir() || path.join(RESULTS).exists() {
-        warn(skipped_beside(path));
-        return Ok(None);
+        return Ok(Selection { files: None, skipped: skipped_beside(path) });
     }
 
-    let (mut files, single) = (plan_files(path)?, plan_file(path));
-    // The folder of a `plan.json` can have files of other programs.
-    if single.exists() {
+    let single = plan_file(path);
+    let files = if single.exists() {
+        // The folder of a `plan.json` can have any files of other programs.
+        let mut files = plan_files(path).unwrap_or_default();
         files.retain(|file| *file == single || is_plan(file));
-    }
+        if files.len() <= 1 {
+            return Ok(Selection { files: None, skipped: skipped_beside(path) });
+        }
+        files
+    } else {
+        plan_files(path)?
+    };
     if files.is_empty() {
         return Err(invalid(format!(
             "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \
@@ -45,15 +58,16 @@ pub(super) fn of_folder(path: &Path, warn: impl FnOnce(Option<String>)) -> io::R
             path.display()
         )));
     }
-    warn(skipped("--plan", path, &files));
-    Ok((files != [single]).then_some(files))
+    Ok(Selection { skipped: skipped("--plan", path, &files), files: Some(files) })
 }
 
 /// Returns the note of [`skipped`] for a folder whose `plan.json` runs alone.
 pub(in crate::cli) fn skipped_beside(path: &Path) -> Option<String> {
     let plan = plan_file(path);
-    let has_plan = path.is_dir() && plan.exists();
-    has_plan.then(|| skipped("--plan", path, &[plan, path.join(RESULTS)]))?
+    if !path.is_dir() || !plan.exists() {
+        return None;
+    }
+    skipped("--plan", path, &[plan, path.join(RESULTS)])
 }
 
 /// Returns a note that names each `*.json` and each subfolder with a plan, except the `used` ones.
@@ -84,9 +98,11 @@ pub(super) fn is_plan(file: &Path) -> bool {
         return false;
     }
     let text = read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
-    // The output of `--json` can have several values, and its `workload` is an object.
+    // The output of `--json` can have several values.
     let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(&text));
     match first {
+        // The results of `check` also name a workload.
+        Ok(fields) if fields.contains_key("anomalies") => false,
         Ok(fields) => fields.get("workload").is_some_and(|value| value.get().starts_with('"')),
         Err(error) if error.is_data() => false,
         Err(_) => text

@@ -8,7 +8,7 @@ use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
 use super::{last, origin, plans, slips, task};
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::with_path;
@@ -39,7 +39,7 @@ impl<'a> Jobs<'a> {
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
             if spread != Distribution::Constant && !has_latency {
-                line.warn(["--latency-dist has no effect without --latency".to_owned()]);
+                print_note(&"--latency-dist has no effect without --latency");
             }
             job.check().map(|()| job)
         };
@@ -59,12 +59,11 @@ impl<'a> Jobs<'a> {
             (_, Some(_)) => return Err(invalid("--plan: found several tasks, expected at most one")),
         };
 
-        let folder = args.job.plan.as_deref();
-        let Some(files) = folder.map_or(Ok(None), |path| plans::of_folder(path, |note| line.warn(note)))?
-        else {
-            return Ok(Self::Tests(vec![job(flags)?]));
-        };
-        origin::check(folder, None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
+        let Some(path) = &args.job.plan else { return Ok(Self::Tests(vec![job(flags)?])) };
+        let plans::Selection { files, skipped } = plans::select(path)?;
+        line.warn(skipped);
+        let Some(files) = files else { return Ok(Self::Tests(vec![job(flags)?])) };
+        origin::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;
             job.check().map_err(with_path(&file)).map(|()| (file, job))

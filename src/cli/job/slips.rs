@@ -1,4 +1,4 @@
-//! Options of `test` and `explore` that clap accepts, but that are probably not what the user means.
+//! Options of tests that clap accepts, but that are probably not what the user means.
 
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -87,11 +87,8 @@ pub(in crate::cli) fn find(args: &JobArgs, flags: &Flags, typed: &[OsString]) ->
 
 /// Describes each value that a later use of its flag has replaced.
 pub(in crate::cli) fn ignored_values(flags: &Flags, typed: &[OsString]) -> Vec<String> {
-    let shorten = |word: &OsString| match word.to_str().and_then(|word| word.strip_prefix("--workload")) {
-        Some(value) => format!("-w{value}").into(),
-        None => word.clone(),
-    };
-    let typed: Vec<OsString> = typed.iter().map(shorten).collect();
+    let typed: Vec<_> =
+        typed.iter().map(|word| short_workload(word).unwrap_or_else(|| word.clone())).collect();
 
     let mut slips = Vec::new();
     for name in OF_ONE_VALUE.into_iter().filter(|name| flags.only(&[name]).iter().count() == 1) {
@@ -103,6 +100,13 @@ pub(in crate::cli) fn ignored_values(flags: &Flags, typed: &[OsString]) -> Vec<S
         }
     }
     slips
+}
+
+/// Returns `-w` for `--workload`, and `-w=echo` for `--workload=echo` and `-wecho`.
+fn short_workload(word: &OsStr) -> Option<OsString> {
+    let word = word.to_str()?;
+    let name = word.strip_prefix("--workload").or_else(|| word.strip_prefix("-w"))?.trim_start_matches('=');
+    Some(if name.is_empty() { "-w".into() } else { format!("-w={name}").into() })
 }
 
 /// Describes a name of the only node that is meant as several nodes.
@@ -135,7 +139,9 @@ fn unused_models(args: &JobArgs, flags: &Flags, typed: &[OsString]) -> Option<St
 
 /// Describes the arguments for the nodes that lack `--`, except the script in `--bin python3 node.py`.
 fn stray_words(args: &JobArgs) -> Option<String> {
-    let has_interpreter = args.bin.as_ref().is_some_and(|bin| bin.is_absolute() || !bin.exists());
+    // The task of a suite has no `--bin`.
+    let has_interpreter =
+        args.bin.as_ref().is_none_or(|bin| bin.is_absolute() || bin.is_symlink() || !bin.exists());
     let has_script = has_interpreter && Path::new(args.positional.first()?).exists();
     let words = &args.positional[usize::from(has_script)..];
 

@@ -155,7 +155,9 @@ pub(super) fn never_observed(history: &[Invocation]) -> impl Iterator<Item = Str
         .map(|effect| format!("{NEVER_OBSERVED}{effect}"))
 }
 
-/// Returns the effect of such a note without its details. There are few such texts, because none has a count.
+/// Returns the effect that a note of [`NEVER_OBSERVED`] names, without its details.
+///
+/// Returns `None` for the note that counts missing elements of a queue, because its text differs in each test.
 pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
     let effect = note.strip_prefix(NEVER_OBSERVED)?.split(';').next()?;
     (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())

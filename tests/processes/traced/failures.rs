@@ -346,10 +346,11 @@ fn a_damaged_plan_beside_a_plan_json_is_an_error() {
     fs::write(root.join("tsconfig.json"), "// a comment\n{}").unwrap();
     fs::write(root.join("out.json"), r#"{"workload": {"name": "echo"}}"#.repeat(2)).unwrap();
     fs::write(root.join("cut.json"), r#"{"workload": {"name""#).unwrap();
-    assert_has(
-        &run_in(&root, "test --sim --plan .", 0),
-        "--plan . skips cut.json, out.json and tsconfig.json",
-    );
+    run_in(&root, "test --sim --plan plan.json", 0);
+    let checked = run_in(&root, "check -w echo store/latest/history.jsonl --json", 0);
+    fs::write(root.join("check.json"), &checked[checked.find('{').unwrap()..]).unwrap();
+    let output = run_in(&root, "test --sim --plan .", 0);
+    assert_has(&output, "--plan . skips check.json, cut.json, out.json and tsconfig.json");
 
     let conflict = format!("<<<<<<< HEAD\n{SHORT_PLAN}");
     for damaged in [&SHORT_PLAN[..25], r#"{"workload": "echo",}"#, &conflict] {
@@ -480,7 +481,7 @@ fn a_repeated_flag_has_a_note_only_if_a_value_is_lost() {
     assert_has(&run_in(&root, &format!("test {faults}"), 0), "--nemesis partition is ignored");
     assert!(!run_in(&root, &format!("explore {faults} --seeds 1"), 0).contains("is ignored"));
 
-    let workloads = "test -w g-set --workload=echo --sim --time-limit 1";
+    let workloads = "test -wg-set --workload=echo --sim --time-limit 1";
     assert_has(&run_in(&root, workloads, 0), "-w g-set is ignored");
     write_suite(&root, "-w echo --time-limit 1");
     assert_has(&run_in(&root, "grade suite.toml --bin ./a --bin ./b", 1), "--bin ./a is ignored");
@@ -497,6 +498,8 @@ fn an_argument_for_the_nodes_has_a_note_if_it_can_be_meant_for_the_test() {
     assert!(is_noted(&format!("{TEST} -- --task=3c")));
     assert!(!is_noted(&format!("{TEST} -- broadcast --seed 1")));
     assert!(!is_noted("test -w echo --bin env --sim --time-limit 1 ./node.py"));
+    write_suite(&root, "-w echo --time-limit 1 ./node.py");
+    assert!(!is_noted("grade suite.toml --sim --bin env"));
 
     fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
     assert!(is_noted("test -w echo --sim --time-limit 1 ./node.py"));
