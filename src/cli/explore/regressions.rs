@@ -7,7 +7,8 @@ use super::output::{Output, Size};
 use super::print::{print_line, print_text};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::faults::check_driver;
-use crate::cli::job::plans::{self, plan_files, read_plan};
+use crate::cli::job::plan_folder;
+use crate::cli::job::plans::{plan_files, read_plan};
 use crate::cli::print::terminal::{print_error, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
@@ -28,7 +29,7 @@ pub(super) type Saved = Vec<(PathBuf, Plan)>;
 /// Reads all plans of a folder, which need not exist.
 pub(super) fn read(folder: &Path, line: &CommandLine<'_>) -> io::Result<Saved> {
     let files = if folder.exists() { plan_files(folder).map_err(with_flag(FLAG))? } else { Vec::new() };
-    line.warn(plans::skipped(FLAG, folder, &files));
+    line.warn(plan_folder::skipped(FLAG, folder, &files));
     // A plan of another program's workload is skipped, and no error.
     let workloads = [line.own.workloads, &workload::ALL].concat();
     files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()

@@ -183,13 +183,14 @@ pub(super) fn junit_cases(
     tasks: &[Checked<'_>],
 ) -> Vec<Case> {
     let own_node = line.own.is_built_in(args.bin.is_some()).then_some(junit::OWN_NODE);
+    let warnings = line.warnings();
     let mut cases = Vec::new();
     for row in &table.rows {
         for (graded, checked) in row.tasks.iter().zip(tasks) {
             let is_shortened = checked.test.as_ref().is_some_and(|test| test.is_shortened);
             let shortened = is_shortened.then_some("--seeds leaves out tests of the task");
             let gaps = [own_node, graded.gap().or_else(|| checked.gap()), shortened];
-            let notes = [&line.warnings(), checked.slips()].concat();
+            let notes = [&warnings, checked.slips()].concat();
             cases.push(Case {
                 name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,

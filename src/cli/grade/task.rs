@@ -71,12 +71,8 @@ impl Grader<'_> {
             .run(test.as_ref(), &mut graded)
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
-        let is_from_path = attempt.program_path().is_ok_and(|path| path.is_relative());
-        if self.expects_files && is_from_path && graded.is_passed() {
-            let gap =
-                format!("{} has no file {}, so the program on PATH ran", submission.name, graded.program);
-            self.progress.suspend(|| print_note(&format_args!("task {}: {gap}", task.name)));
-            graded.gaps.insert(0, gap);
+        if self.expects_files && graded.is_passed() {
+            attempt.note_program_on_path(&mut graded);
         }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
@@ -169,6 +165,18 @@ impl Attempt<'_> {
             Err(io::Error::other(format!("no script {}: there is no such file", script.display())))
         } else {
             Ok(program.into())
+        }
+    }
+
+    /// Notes a pass of a program that is not the submission's.
+    fn note_program_on_path(&self, graded: &mut Graded<'_>) {
+        if self.program_path().is_ok_and(|path| path.is_relative()) {
+            let gap = format!(
+                "{} has no file {}, so the program on PATH ran",
+                self.submission.name, graded.program
+            );
+            self.grader.progress.suspend(|| print_note(&format_args!("task {}: {gap}", graded.task.name)));
+            graded.gaps.insert(0, gap);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::cli::job::flags::{Flags, POSITIONAL};
 use crate::cli::job::task::{self, SUITE};
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
-use crate::cli::job::{plans, slips};
+use crate::cli::job::{plan_folder, plans, slips};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
@@ -40,17 +40,7 @@ pub(super) struct Test {
 impl Test {
     /// Checks the options, the limits and the requirements of a task.
     pub(super) fn new(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Self> {
-        let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
-        let (TestArgs { job: own_args, .. }, mut own) = line.parse(&words)?;
-        slips::check_second_plan(&own)?;
-        let mut slips = slips::find(&own_args, &own, &words);
-        // A task has one test, so it runs only one plan of a folder.
-        if let Some(folder) = &own_args.plan
-            && let Some(skipped) = plans::skipped_beside(folder)
-        {
-            slips.push(skipped);
-            own = own.with("--plan", plans::plan_file(folder));
-        }
+        let (own, slips) = flags_and_slips(task, line)?;
         if own.has("--task") || own.has("--rules") {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
         }
@@ -112,6 +102,23 @@ impl Test {
         }
         Job::new(self.flags.chain(&line.flags.only(&["--bin"])), line)?.check()
     }
+}
+
+/// Returns the flags of a task's test, and the probable mistakes in them.
+fn flags_and_slips(task: &Task, line: &CommandLine<'_>) -> io::Result<(Flags, Vec<String>)> {
+    let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
+    let (TestArgs { job, .. }, mut flags) = line.parse(&words)?;
+    slips::check_second_plan(&flags)?;
+    let mut slips = slips::find(&job, &flags, &words);
+
+    // A task has one test, so it runs only one plan of a folder.
+    if let Some(folder) = &job.plan
+        && let Some(skipped) = plan_folder::skipped_beside(folder)
+    {
+        slips.push(skipped);
+        flags = flags.with("--plan", plans::plan_file(folder));
+    }
+    Ok((flags, slips))
 }
 
 fn check_limits(task: &Task, world: &World) -> io::Result<()> {

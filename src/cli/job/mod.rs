@@ -8,6 +8,7 @@ mod nodes;
 pub(super) mod options;
 pub(super) mod origin;
 pub(super) mod own_node;
+pub(super) mod plan_folder;
 pub(super) mod plans;
 pub(super) mod program;
 pub(super) mod project;

@@ -1,115 +1,22 @@
 //! The files that `--plan` and `--regressions` name.
 
-use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 
 use crate::cli::input::{is_json, read_text};
-use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::invalid;
-use crate::workbench::report::outcome::RESULTS;
-use crate::workbench::text::format::{list, with_path};
+use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 
 /// The plan of a report has up to a million operations.
-const PLAN_MEBIBYTES_MAX: usize = 256;
+pub(super) const PLAN_MEBIBYTES_MAX: usize = 256;
 
 /// Maximum plans of a folder.
 const PLANS_MAX: usize = 10_000;
-
-/// Maximum files that a note names.
-const NAMES_MAX: usize = 10;
-
-/// What `test --plan` runs.
-pub(super) struct Selection {
-    /// The plans of a folder. `None` if the path names one plan.
-    pub(super) files: Option<Vec<PathBuf>>,
-    /// A note on the files that do not run.
-    pub(super) skipped: Option<String>,
-}
-
-pub(super) fn select(path: &Path) -> io::Result<Selection> {
-    // The report of a very long test has results, but no plan.
-    if !path.is_dir() || path.join(RESULTS).exists() {
-        return Ok(Selection { files: None, skipped: skipped_beside(path) });
-    }
-
-    let single = plan_file(path);
-    let files = if single.exists() {
-        // The folder of a `plan.json` can have any files of other programs.
-        let mut files = plan_files(path).unwrap_or_default();
-        files.retain(|file| *file == single || is_plan(file));
-        if files.len() <= 1 {
-            return Ok(Selection { files: None, skipped: skipped_beside(path) });
-        }
-        files
-    } else {
-        plan_files(path)?
-    };
-    if files.is_empty() {
-        return Err(invalid(format!(
-            "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \
-             a report, such as store/latest",
-            path.display()
-        )));
-    }
-    Ok(Selection { skipped: skipped("--plan", path, &files), files: Some(files) })
-}
-
-/// Returns the note of [`skipped`] for a folder whose `plan.json` runs alone.
-pub(in crate::cli) fn skipped_beside(path: &Path) -> Option<String> {
-    let plan = plan_file(path);
-    if !path.is_dir() || !plan.exists() {
-        return None;
-    }
-    skipped("--plan", path, &[plan, path.join(RESULTS)])
-}
-
-/// Returns a note that names each `*.json` and each subfolder with a plan, except the `used` ones.
-pub(in crate::cli) fn skipped(flag: &str, folder: &Path, used: &[PathBuf]) -> Option<String> {
-    let used: HashSet<_> = used.iter().collect();
-    let describe = |path: PathBuf| {
-        let name = quoted(path.file_name()?);
-        if path.is_dir() {
-            plan_files(&path).ok()?.iter().any(|file| is_plan(file)).then(|| name + "/")
-        } else {
-            is_json(&path).then_some(name)
-        }
-    };
-    let paths = folder.read_dir().ok()?.flatten().map(|entry| entry.path());
-    let mut names: Vec<_> = paths.filter(|path| !used.contains(path)).filter_map(describe).collect();
-    names.sort();
-    if names.len() > NAMES_MAX {
-        let others = names.split_off(NAMES_MAX);
-        names.push(format!("{} more", others.len()));
-    }
-    (!names.is_empty()).then(|| format!("{flag} {} skips {}", quoted(folder.as_os_str()), list(names)))
-}
-
-/// Whether a file is meant as a plan. It can be damaged.
-pub(super) fn is_plan(file: &Path) -> bool {
-    // Reading a FIFO can block.
-    if !is_json(file) || !file.is_file() {
-        return false;
-    }
-    let text = read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
-    // The output of `--json` can have several values.
-    let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(&text));
-    match first {
-        // The results of `check` also name a workload.
-        Ok(fields) if fields.contains_key("anomalies") => false,
-        Ok(fields) => fields.get("workload").is_some_and(|value| value.get().starts_with('"')),
-        Err(error) if error.is_data() => false,
-        Err(_) => text
-            .split_once("\"workload\"")
-            .is_some_and(|(_, rest)| rest.trim_start_matches([':', ' ']).starts_with('"')),
-    }
-}
 
 /// Returns the path of the same file without links, relative to the current folder if it is inside.
 pub(in crate::cli) fn without_links(path: &Path) -> PathBuf {

@@ -12,7 +12,7 @@ use super::options::{Concurrency, NO_PROJECT};
 use super::origin::Origin;
 use super::program::Program;
 use super::search_args::ExploreArgs;
-use super::{last, origin, plans, slips, task};
+use super::{last, origin, plan_folder, slips, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
@@ -82,7 +82,7 @@ impl Search {
             return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
         }
         if let Some(plan) = &args.job.plan {
-            line.warn(plans::skipped_beside(plan));
+            line.warn(plan_folder::skipped_beside(plan));
         } else if let Some(folder) = &args.regressions {
             slips::check_regressions(folder, line);
         }

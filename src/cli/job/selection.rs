@@ -7,7 +7,7 @@ use super::command_line::CommandLine;
 use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
-use super::{last, origin, plans, slips, task};
+use super::{last, origin, plan_folder, slips, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
@@ -60,9 +60,11 @@ impl<'a> Jobs<'a> {
         };
 
         let Some(path) = &args.job.plan else { return Ok(Self::Tests(vec![job(flags)?])) };
-        let plans::Selection { files, skipped } = plans::select(path)?;
-        line.warn(skipped);
-        let Some(files) = files else { return Ok(Self::Tests(vec![job(flags)?])) };
+        let Some(files) = plan_folder::files(path)? else {
+            line.warn(plan_folder::skipped_beside(path));
+            return Ok(Self::Tests(vec![job(flags)?]));
+        };
+        line.warn(plan_folder::skipped("--plan", path, &files));
         origin::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;
