@@ -14,20 +14,12 @@ use super::test::Test;
 use crate::cli::interrupt::check_signal;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL};
+use crate::cli::job::program::INTERPRETERS;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
-
-/// Programs whose first argument is a script, with the extensions of such scripts.
-const INTERPRETERS: [(&str, &[&str]); 5] = [
-    ("python", &["py"]),
-    ("pypy", &["py"]),
-    ("node", &["js", "cjs", "mjs"]),
-    ("ruby", &["rb"]),
-    ("java", &["java"]),
-];
 
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {

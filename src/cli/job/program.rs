@@ -18,6 +18,15 @@ use crate::workbench::workload::Workload;
 use crate::workbench::world::answer_within;
 use crate::workbench::world::plan::Plan;
 
+/// Programs whose first argument is a script, with the extensions of such scripts.
+pub(in crate::cli) const INTERPRETERS: [(&str, &[&str]); 5] = [
+    ("python", &["py"]),
+    ("pypy", &["py"]),
+    ("node", &["js", "cjs", "mjs"]),
+    ("ruby", &["rb"]),
+    ("java", &["java"]),
+];
+
 /// The program of `--bin`, or else this program's own nodes.
 pub(in crate::cli) struct Program<'a> {
     pub(super) bin: Option<PathBuf>,

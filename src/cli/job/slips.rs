@@ -10,6 +10,7 @@ use super::nodes::names_nodes;
 use super::options::JobArgs;
 use super::plan_folder::is_plan;
 use super::plans::plan_file;
+use super::program::INTERPRETERS;
 use super::project::REGRESSIONS;
 use super::task::{self, TASK_FLAGS};
 use crate::cli::print::shell::{program_name, quoted};
@@ -140,12 +141,7 @@ fn unused_models(args: &JobArgs, flags: &Flags, typed: &[OsString]) -> Option<St
 
 /// Describes the arguments for the nodes that lack `--`, except the script in `--bin python3 node.py`.
 fn stray_words(args: &JobArgs) -> Option<String> {
-    // The task of a suite has no `--bin`.
-    let has_interpreter =
-        args.bin.as_ref().is_none_or(|bin| bin.is_absolute() || bin.is_symlink() || !bin.exists());
-    let has_script = has_interpreter && Path::new(args.positional.first()?).exists();
-    let words = &args.positional[usize::from(has_script)..];
-
+    let words = &args.positional[usize::from(starts_with_script(args))..];
     let first = words.first()?;
     if first.to_string_lossy().starts_with(['–', '—']) {
         let word = quoted(first);
@@ -155,6 +151,19 @@ fn stray_words(args: &JobArgs) -> Option<String> {
     }
     let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
     Some(format!("words without a flag are arguments for the nodes: {}", words.join(" ")))
+}
+
+/// Whether the first argument is a script that the program can interpret. The task of a suite has no `--bin`.
+fn starts_with_script(args: &JobArgs) -> bool {
+    let is_installed = |bin: &Path| bin.is_absolute() || bin.is_symlink() || !bin.exists();
+    let has_interpreter = args.bin.as_deref().is_none_or(|bin| is_installed(bin) && !is_script(bin));
+    has_interpreter
+        && args.positional.first().map(Path::new).is_some_and(|word| is_script(word) && word.exists())
+}
+
+fn is_script(path: &Path) -> bool {
+    let mut known = INTERPRETERS.iter().flat_map(|(_, extensions)| *extensions);
+    path.extension().is_some_and(|extension| known.any(|known| extension == *known))
 }
 
 fn flag_after_hyphens(typed: &[OsString]) -> Option<String> {

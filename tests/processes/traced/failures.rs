@@ -501,6 +501,12 @@ fn an_argument_for_the_nodes_has_a_note_if_it_can_be_meant_for_the_test() {
     write_suite(&root, "-w echo --time-limit 1 ./node.py");
     assert!(!is_noted("grade suite.toml --sim --bin env"));
 
+    fs::copy(root.join("node.py"), root.join("built")).unwrap();
+    for (bin, word) in [("built", "store"), ("built", "built"), ("node.py", "node.py")] {
+        let command = format!("test -w echo --sim --time-limit 1 --bin {} {word}", root.join(bin).display());
+        assert!(is_noted(&command), "{command}");
+    }
+
     fs::write(root.join("messenger.toml"), "bin = './node.py'").unwrap();
     assert!(is_noted("test -w echo --sim --time-limit 1 ./node.py"));
 }
