@@ -21,16 +21,19 @@ pub struct Broadcast {
 
 impl Broadcast {
     /// All values as JSON, separated by commas, in the order of their arrival.
+    #[inline]
     pub fn values(&self) -> &str {
         self.gossip.text()
     }
 }
 
 impl Handler for Broadcast {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.gossip.start(cx);
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "broadcast" => {
@@ -43,20 +46,24 @@ impl Handler for Broadcast {
         }
     }
 
+    #[inline]
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         self.gossip.send_all(cx);
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.gossip.recover(record)
     }
 
+    #[inline]
     fn accepts_copied_data(&self) -> bool {
         true
     }
 }
 
 impl HasGossip for Broadcast {
+    #[inline]
     fn gossip(&mut self) -> &mut Gossip {
         &mut self.gossip
     }

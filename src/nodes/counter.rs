@@ -35,22 +35,26 @@ type Totals = BTreeMap<Box<str>, (u128, u128)>;
 
 impl Counter {
     /// A node for `g-counter`. A negative delta is an error of code 12.
+    #[inline]
     pub fn growing() -> Self {
         Self { allows_negative: false, start_name: Box::default(), totals: Totals::new() }
     }
 
     /// A node for `pn-counter`.
+    #[inline]
     pub fn any() -> Self {
         Self { allows_negative: true, ..Self::growing() }
     }
 
     /// The sum of all known totals.
+    #[inline]
     pub fn value(&self) -> i128 {
         self.totals.values().fold(0, |sum, &(added, subtracted)| {
             sum.wrapping_add_unsigned(added).wrapping_sub_unsigned(subtracted)
         })
     }
 
+    #[inline]
     fn add(&mut self, delta: i64) -> Result<(), RpcError> {
         if delta < 0 && !self.allows_negative {
             return Err(RpcError::malformed(format!("delta: expected at least 0, found {delta}")));
@@ -63,6 +67,7 @@ impl Counter {
     }
 
     /// Keeps the larger version of each total.
+    #[inline]
     fn merge(&mut self, totals: Totals) {
         for (name, (added, subtracted)) in totals {
             let (known_added, known_subtracted) = self.totals.entry(name).or_default();
@@ -73,6 +78,7 @@ impl Counter {
 }
 
 impl Handler for Counter {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.start_name = start_name(cx).into();
         let peers: Vec<_> = cx.peers().collect();
@@ -84,6 +90,7 @@ impl Handler for Counter {
         }
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "add" => {
@@ -101,11 +108,13 @@ impl Handler for Counter {
         }
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.totals = read_record(record, "totals as {name: [added, subtracted]}")?;
         Ok(())
     }
 
+    #[inline]
     fn accepts_copied_data(&self) -> bool {
         true
     }

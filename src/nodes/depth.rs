@@ -14,6 +14,7 @@ const VALUE_DEPTH_MAX: usize = MAX_DEPTH - WRAPPING_MAX;
 ///
 /// # Errors
 /// Code 12 if the value is nested too deeply.
+#[inline]
 pub(super) fn check_depth(field: &str, value: Value<'_>) -> Result<(), RpcError> {
     if is_deeper_than(value.raw().as_bytes(), VALUE_DEPTH_MAX) {
         let text = format!("{field}: expected at most {VALUE_DEPTH_MAX} levels of nesting, found more");

@@ -12,10 +12,12 @@ pub struct GSet {
 }
 
 impl Handler for GSet {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.gossip.start(cx);
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "add" => {
@@ -27,20 +29,24 @@ impl Handler for GSet {
         }
     }
 
+    #[inline]
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         self.gossip.send_all(cx);
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.gossip.recover(record)
     }
 
+    #[inline]
     fn accepts_copied_data(&self) -> bool {
         true
     }
 }
 
 impl HasGossip for GSet {
+    #[inline]
     fn gossip(&mut self) -> &mut Gossip {
         &mut self.gossip
     }

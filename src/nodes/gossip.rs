@@ -100,16 +100,19 @@ impl Gossip {
     }
 
     /// All values in the order of their arrival, separated by commas.
+    #[inline]
     pub(super) fn text(&self) -> &str {
         self.replica.text()
     }
 
     /// All values, as a field of a message.
+    #[inline]
     pub(super) fn values(&self) -> Values<'_> {
         Values(self.text())
     }
 
     /// Recovers a value that was persisted. Older versions also persisted the name of the node's log, which is ignored.
+    #[inline]
     pub(super) fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         if record.starts_with(b"\"") {
             return Ok(());
@@ -340,6 +343,7 @@ impl Gossip {
 pub(super) struct Values<'a>(&'a str);
 
 impl WriteJson for Values<'_> {
+    #[inline]
     fn write_json(&self, out: &mut Vec<u8>) {
         out.push(b'[');
         write_in_one_line(self.0.as_bytes(), out);

@@ -43,12 +43,14 @@ impl LinKv {
 
 impl Default for LinKv {
     /// Responds within [`ANSWER_WITHIN`].
+    #[inline]
     fn default() -> Self {
         Self::new(ANSWER_WITHIN)
     }
 }
 
 impl Handler for LinKv {
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         forward::<Lin, _>(request, self.timeout, cx)
     }

@@ -41,6 +41,7 @@ impl Object {
 }
 
 impl Handler for Object {
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match (self.kind, request.kind()) {
             (Kind::Bank, "transfer") => self.transfer(request, cx),
@@ -55,6 +56,7 @@ impl Handler for Object {
 }
 
 impl Object {
+    #[inline]
     fn transfer(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let from = request.typed("from", "an account from 0 to 7", account)?;
         let to = request.typed("to", "an account from 0 to 7", account)?;
@@ -83,6 +85,7 @@ impl Object {
         })
     }
 
+    #[inline]
     fn read_balances(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let timeout = self.timeout;
         cx.wait(request, async move |node| {
@@ -93,6 +96,7 @@ impl Object {
         })
     }
 
+    #[inline]
     fn enqueue(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let element = request.typed("element", "an integer of 64 bits", Value::as_i64)?;
         let timeout = self.timeout;
@@ -103,6 +107,7 @@ impl Object {
         })
     }
 
+    #[inline]
     fn dequeue(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let timeout = self.timeout;
         cx.wait(request, async move |node| {
@@ -116,6 +121,7 @@ impl Object {
         })
     }
 
+    #[inline]
     fn add(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let delta = request.typed("delta", "an integer of 64 bits", Value::as_i64)?;
         let timeout = self.timeout;
@@ -125,6 +131,7 @@ impl Object {
         })
     }
 
+    #[inline]
     fn read_sum(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let timeout = self.timeout;
         cx.wait(request, async move |node| {
@@ -134,11 +141,13 @@ impl Object {
     }
 }
 
+#[inline]
 fn service(node: &Handle<Object>, timeout: Duration) -> Kv<Lin, Object> {
     Kv::new(node).within(timeout)
 }
 
 /// Parses the number of an account.
+#[inline]
 fn account(value: Value<'_>) -> Option<usize> {
     usize::try_from(value.as_i64()?).ok().filter(|&account| account < BALANCES.len())
 }

@@ -12,6 +12,7 @@ pub struct TellsOnce {
 }
 
 impl Handler for TellsOnce {
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "broadcast" => {
@@ -39,6 +40,7 @@ impl Handler for TellsOnce {
 pub struct ReadsThePast;
 
 impl Handler for ReadsThePast {
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         lin_kv::forward::<Seq, _>(request, lin_kv::ANSWER_WITHIN, cx)
     }

@@ -45,6 +45,7 @@ impl DiskLog {
 
     /// Whether a snapshot is due, because the records since the last snapshot are longer than that snapshot. So all
     /// snapshots together take at most twice as many bytes as the other records.
+    #[inline]
     pub(super) fn is_due(&self) -> bool {
         self.record_bytes > self.snapshot_bytes.max(LENGTH_MIN)
     }

@@ -39,10 +39,12 @@ impl Log {
         self.values.len() as u64
     }
 
+    #[inline]
     fn contains(&self, index: u64) -> bool {
         index < self.len() || self.after_gap.contains_key(&index)
     }
 
+    #[inline]
     fn insert(&mut self, index: u64, value: Arc<str>) {
         if index > self.len() {
             self.after_gap.insert(index, value);
@@ -57,24 +59,29 @@ impl Log {
 }
 
 impl Replica {
+    #[inline]
     pub(super) fn text(&self) -> &str {
         &self.text
     }
 
+    #[inline]
     pub(super) fn version(&self) -> Version {
         self.logs.iter().map(|(name, log)| (name.clone(), log.len())).collect()
     }
 
+    #[inline]
     pub(super) fn len_of(&self, log: &str) -> u64 {
         self.logs.get(log).map_or(0, Log::len)
     }
 
     /// Whether a log has values after a missing value.
+    #[inline]
     pub(super) fn has_gap(&self) -> bool {
         self.logs.values().any(|log| !log.after_gap.is_empty())
     }
 
     /// Appends a value to a log, and returns its index. `None` if the set already has the value.
+    #[inline]
     pub(super) fn add(&mut self, log: &str, value: &str) -> Option<u64> {
         let value = self.add_if_new(value)?;
         let index = self.len_of(log);
@@ -83,6 +90,7 @@ impl Replica {
     }
 
     /// Sets the value at an index of a log. Returns `false` if the log already has a value at this index.
+    #[inline]
     pub(super) fn put(&mut self, log: &str, index: u64, value: &str) -> bool {
         if self.logs.get(log).is_some_and(|log| log.contains(index)) {
             return false;
@@ -93,6 +101,7 @@ impl Replica {
         true
     }
 
+    #[inline]
     fn insert(&mut self, log: &str, index: u64, value: Arc<str>) {
         match self.logs.get_mut(log) {
             Some(log) => log.insert(index, value),
@@ -101,6 +110,7 @@ impl Replica {
     }
 
     /// Adds a value to the set, and returns its shared copy. `None` if the set already has the value.
+    #[inline]
     fn add_if_new(&mut self, value: &str) -> Option<Arc<str>> {
         let value: Arc<str> = value.into();
         if !self.values.insert(Arc::clone(&value)) {
@@ -115,6 +125,7 @@ impl Replica {
     }
 
     /// Returns the values that a node with `version` lacks and that fit in a message. Leaves out values after a missing value.
+    #[inline]
     pub(super) fn beyond(&self, version: &Version) -> Runs<'_> {
         let mut room = MESSAGE_BYTES;
         let mut runs = Runs::new();
@@ -137,6 +148,7 @@ impl Replica {
 }
 
 /// Whether a node with `version` has all values of a node with `other`.
+#[inline]
 pub(super) fn covers(version: &Version, other: &Version) -> bool {
     other.iter().all(|(log, len)| version.get(log).unwrap_or(&0) >= len)
 }

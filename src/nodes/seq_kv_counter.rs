@@ -59,17 +59,20 @@ impl SeqKvCounter {
 
 /// Responds within the default time of a node.
 impl Default for SeqKvCounter {
+    #[inline]
     fn default() -> Self {
         Self::new(Config::default().answer_within)
     }
 }
 
 impl Handler for SeqKvCounter {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.start_name = start_name(cx);
         cx.spawn(Self::work).expect("no other task runs");
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         if self.adds.len() + self.reads.len() >= WAITING_MAX {
             let text = format!("{WAITING_MAX} requests wait, which is the maximum");
@@ -91,6 +94,7 @@ impl Handler for SeqKvCounter {
 
 impl SeqKvCounter {
     /// Handles the requests that wait, in batches.
+    #[inline]
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
         let kv = Kv::<Seq, _>::new(&node).within(node.with(|this, _| this.timeout).await);
         let cluster = node.cluster();
@@ -115,6 +119,7 @@ impl SeqKvCounter {
     }
 
     /// Takes the waiting requests, and a mark for their change.
+    #[inline]
     fn take_batch(&mut self, _: &mut Context<'_, Self>) -> Batch {
         self.changes += 1;
         Batch {
@@ -125,12 +130,14 @@ impl SeqKvCounter {
     }
 }
 
+#[inline]
 async fn sum_of_totals(kv: &Kv<Seq, SeqKvCounter>, nodes: &[String]) -> Result<i128, RpcError> {
     let reads = nodes.iter().map(|node| kv.read_or(key(node), Total::default()));
     let totals = try_join_all(reads).await?;
     Ok(totals.iter().map(|(total, _)| total).sum())
 }
 
+#[inline]
 fn respond_to_adds(adds: Vec<(Deferred, i64)>, error: Option<&RpcError>, cx: &mut Context<'_, SeqKvCounter>) {
     for (client, _) in adds {
         match error {
@@ -141,6 +148,7 @@ fn respond_to_adds(adds: Vec<(Deferred, i64)>, error: Option<&RpcError>, cx: &mu
     }
 }
 
+#[inline]
 fn respond_to_reads(reads: Vec<Deferred>, sum: &Result<i128, RpcError>, cx: &mut Context<'_, SeqKvCounter>) {
     for client in reads {
         match sum {
@@ -150,6 +158,7 @@ fn respond_to_reads(reads: Vec<Deferred>, sum: &Result<i128, RpcError>, cx: &mut
     }
 }
 
+#[inline]
 fn key(node: &str) -> String {
     format!("total of {node}")
 }

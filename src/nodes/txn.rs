@@ -15,6 +15,7 @@ const LENGTH_MAX: usize = 10_000;
 /// The kind, the key, and the value, which can be any JSON. `None` stands for `null`.
 pub(super) type MicroOp = (Kind, Key, Option<OwnedValue>);
 
+#[inline]
 pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
     kind.0 == "r"
 }
@@ -23,6 +24,7 @@ pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
 ///
 /// # Errors
 /// Code 12 if a micro-operation is invalid.
+#[inline]
 pub(super) fn read_txn(request: &Request<'_>, write: &str) -> Result<Vec<MicroOp>, RpcError> {
     let ops: Vec<MicroOp> = request.field("txn")?;
     for (_, key, value) in ops.iter().filter(|op| !is_read(op)) {
@@ -62,6 +64,7 @@ struct KindVisitor;
 impl de::Visitor<'_> for KindVisitor {
     type Value = Kind;
 
+    #[inline]
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a string")
     }
@@ -80,6 +83,7 @@ pub(super) struct Key {
 }
 
 impl Key {
+    #[inline]
     fn new(json: OwnedValue) -> Self {
         let bytes = json.raw().bytes().zip((0..8).rev());
         let prefix = bytes.fold(0, |prefix, (byte, place)| prefix | u64::from(byte) << (8 * place));

@@ -100,6 +100,7 @@ impl TxnListAppend {
     }
 
     /// Creates a node for `txn-rw-register`. See [`new`](Self::new).
+    #[inline]
     pub(crate) fn for_registers(answer_within: Duration) -> Self {
         Self { kind: Kind::Registers, ..Self::new(answer_within) }
     }
@@ -107,17 +108,20 @@ impl TxnListAppend {
 
 /// Responds within the default time of a node.
 impl Default for TxnListAppend {
+    #[inline]
     fn default() -> Self {
         Self::new(Config::default().answer_within)
     }
 }
 
 impl Handler for TxnListAppend {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.start_name = start_name(cx);
         cx.spawn(Self::work).expect("no other task runs");
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "txn" => self.handle_txn(request, cx),
@@ -128,6 +132,7 @@ impl Handler for TxnListAppend {
 }
 
 impl TxnListAppend {
+    #[inline]
     fn handle_txn(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let write = match self.kind {
             Kind::Lists => "append",
@@ -143,6 +148,7 @@ impl TxnListAppend {
         Ok(())
     }
 
+    #[inline]
     fn handle_slot(&mut self, request: &Request<'_>, cx: &Context<'_, Self>) -> Result<(), RpcError> {
         only_from_peers(request, cx)?;
         let index = request.field("place")?;
@@ -158,6 +164,7 @@ impl TxnListAppend {
     }
 
     /// Handles the transactions that wait, in batches.
+    #[inline]
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
         loop {
             node.until(|this| !this.waiting.is_empty()).await;
@@ -170,6 +177,7 @@ impl TxnListAppend {
         }
     }
 
+    #[inline]
     fn take_batch(&mut self) -> Vec<Transaction> {
         let count = self.waiting.len().min(BATCH_MAX);
         self.is_busy = true;
@@ -177,6 +185,7 @@ impl TxnListAppend {
     }
 
     /// Applies a batch whose appends are in the next slot, and responds to its clients.
+    #[inline]
     fn commit(&mut self, batch: Vec<Transaction>, appends: &Appends, cx: &mut Context<'_, Self>) {
         self.is_busy = false;
         if !appends.is_empty() {
@@ -193,6 +202,7 @@ impl TxnListAppend {
     }
 
     /// Applies the log until the next slot contains `appends`. If `appends` is empty, applies the log until that slot is free.
+    #[inline]
     async fn append(node: &Handle<Self>, appends: &Appends) {
         let (name, timeout) = node.with(|this, _| (this.start_name.clone(), this.timeout)).await;
         let kv = Kv::<Lin, _>::new(node).within(timeout);
@@ -242,6 +252,7 @@ impl TxnListAppend {
     }
 
     /// Applies slots from other nodes. Returns the next slot.
+    #[inline]
     fn apply_ahead(&mut self) -> u64 {
         while let Some(slot) = self.ahead.first_entry().filter(|slot| *slot.key() <= self.next) {
             let (index, appends) = slot.remove_entry();
@@ -256,6 +267,7 @@ impl TxnListAppend {
     }
 
     /// Applies a transaction and sets the values of its reads.
+    #[inline]
     fn run(&mut self, ops: &mut [MicroOp]) {
         for op in ops {
             let is_read = is_read(op);
@@ -268,6 +280,7 @@ impl TxnListAppend {
         }
     }
 
+    #[inline]
     fn read(&self, key: &Key) -> Option<OwnedValue> {
         let list = self.lists.get(key)?;
         match self.kind {
@@ -276,6 +289,7 @@ impl TxnListAppend {
         }
     }
 
+    #[inline]
     fn write(&mut self, key: Key, element: Option<OwnedValue>) {
         let list = self.lists.entry(key).or_default();
         if self.kind == Kind::Registers {
@@ -285,6 +299,7 @@ impl TxnListAppend {
     }
 }
 
+#[inline]
 fn key(slot: u64) -> String {
     format!("txn-list-append/{slot}")
 }

@@ -55,11 +55,13 @@ type Writes = Vec<(Key, Write)>;
 type Record = (bool, usize, Writes);
 
 impl Handler for TxnRwRegister {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.own_index = index_of(cx.id(), cx);
         feed::start(cx);
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "txn" => self.handle_txn(request, cx),
@@ -74,6 +76,7 @@ impl Handler for TxnRwRegister {
         }
     }
 
+    #[inline]
     fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
         if cx.peers().len() == 0 {
             self.unsent.clear();
@@ -83,6 +86,7 @@ impl Handler for TxnRwRegister {
         }
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
         let expected = "[whether this node wrote them, index of the node, writes]";
@@ -92,6 +96,7 @@ impl Handler for TxnRwRegister {
 }
 
 impl TxnRwRegister {
+    #[inline]
     fn handle_txn(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let mut ops = read_txn(request, "w")?;
         self.run(&mut ops);
@@ -105,6 +110,7 @@ impl TxnRwRegister {
     }
 
     /// Applies a transaction and sets the values of its reads. Its stamp is larger than that of any register.
+    #[inline]
     fn run(&mut self, ops: &mut [MicroOp]) {
         if !ops.iter().all(is_read) {
             self.clock += 1;
@@ -123,6 +129,7 @@ impl TxnRwRegister {
     }
 
     /// Persists the last write of each key in the latest transaction, in the order of the keys.
+    #[inline]
     fn persist(&mut self, ops: &[MicroOp], cx: &mut Context<'_, Self>) {
         let last_first = ops.iter().rev().filter(|op| !is_read(op));
         let mut writes: Vec<_> = last_first.map(|(_, key, value)| (key, (self.clock, value))).collect();
@@ -135,6 +142,7 @@ impl TxnRwRegister {
     }
 
     /// Replaces the log by the current state.
+    #[inline]
     fn snapshot(&mut self, cx: &mut Context<'_, Self>) {
         let mut by_node: BTreeMap<usize, Vec<_>> = BTreeMap::new();
         for (key, Register { stamp, value }) in &self.registers {
@@ -147,6 +155,7 @@ impl TxnRwRegister {
         self.log.replace(&records, cx);
     }
 
+    #[inline]
     fn apply(&mut self, (is_own, node, writes): Record) {
         for (key, (clock, value)) in writes {
             self.clock = self.clock.max(clock);
@@ -168,18 +177,21 @@ impl Feed for TxnRwRegister {
 
     type Changes = Writes;
 
+    #[inline]
     fn changes(&self, after: u64) -> Option<(Writes, u64)> {
         let unsent = self.unsent.iter().filter(|(_, (clock, _))| *clock > after);
         let writes: Writes = unsent.map(|(key, write)| (key.clone(), write.clone())).collect();
         if writes.is_empty() { None } else { Some((writes, self.clock)) }
     }
 
+    #[inline]
     fn forget(&mut self, last: u64) {
         self.unsent.retain(|_, (clock, _)| *clock > last);
     }
 }
 
 /// Returns the index of a node.
+#[inline]
 fn index_of(node: &str, cx: &Context<'_, TxnRwRegister>) -> usize {
     cx.cluster().nodes().iter().position(|name| name == node).unwrap_or_default()
 }

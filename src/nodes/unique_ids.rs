@@ -20,11 +20,13 @@ pub struct UniqueIds {
 }
 
 impl Handler for UniqueIds {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.id = start_name(cx) + "-";
         self.prefix_len = self.id.len();
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "generate" => {

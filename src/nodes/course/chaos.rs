@@ -53,10 +53,12 @@ pub(super) fn chaos_stats<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> 
 }
 
 /// Returns a field, unless it is missing or null.
+#[inline]
 fn optional<'a>(request: &Request<'a>, name: &str) -> Option<Value<'a>> {
     request.get(name).filter(|value| value.kind() != Kind::Null)
 }
 
+#[inline]
 fn rate(request: &Request<'_>, name: &str, default: f64) -> Result<f64, RpcError> {
     if optional(request, name).is_none() {
         return Ok(default);
@@ -66,6 +68,7 @@ fn rate(request: &Request<'_>, name: &str, default: f64) -> Result<f64, RpcError
 }
 
 /// Reads a field with milliseconds. The default is no delay.
+#[inline]
 fn delay(request: &Request<'_>, name: &str) -> Result<Duration, RpcError> {
     if optional(request, name).is_none() {
         return Ok(Duration::from_millis(0));
@@ -76,6 +79,7 @@ fn delay(request: &Request<'_>, name: &str) -> Result<Duration, RpcError> {
     Ok(Duration::from_millis(millis))
 }
 
+#[inline]
 fn strings(array: Value<'_>) -> Option<Vec<String>> {
     array.as_array()?.map(|value| Some(value.as_str()?.into_owned())).collect()
 }

@@ -21,6 +21,7 @@ pub(super) struct Echoes {
 }
 
 impl Default for Echoes {
+    #[inline]
     fn default() -> Self {
         Self { first: Dedup::new(DEDUP), total: 0, duplicates: 0 }
     }

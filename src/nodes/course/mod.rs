@@ -34,6 +34,7 @@ pub struct Messenger {
 }
 
 impl Handler for Messenger {
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "echo" => cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send(),

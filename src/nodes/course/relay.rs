@@ -73,6 +73,7 @@ fn relay_with_policy<H: 'static>(
     })
 }
 
+#[inline]
 fn all_failed(attempts: u32) -> RpcError {
     RpcError::new(ErrorCode::TIMEOUT, format!("RPC failed after {attempts} attempts"))
 }

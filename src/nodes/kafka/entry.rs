@@ -50,10 +50,12 @@ impl<'a> Entry<'a> {
         Self::new(Kind::Watermark, "", offset)
     }
 
+    #[inline]
     pub(super) fn read_all(entries: Value<'a>) -> Option<Vec<Self>> {
         entries.as_array()?.map(Self::read).collect()
     }
 
+    #[inline]
     fn read(entry: Value<'a>) -> Option<Self> {
         let mut parts = entry.as_array()?;
         let name = parts.next()?.as_str()?;
@@ -97,6 +99,7 @@ pub(super) enum Record<'a> {
 }
 
 impl<'a> Record<'a> {
+    #[inline]
     pub(super) fn read(record: Value<'a>) -> Option<Self> {
         let mut parts = record.as_array()?;
         let stream = match &*parts.next()?.as_str()? {
@@ -110,6 +113,7 @@ impl<'a> Record<'a> {
 }
 
 /// The index of the node that uses an offset.
+#[inline]
 pub(super) fn author(offset: u64, nodes: usize) -> usize {
     usize::try_from(offset % nodes as u64).expect("the remainder is below a usize")
 }

@@ -26,6 +26,7 @@ struct Slot {
 
 impl Logs {
     /// Sets the message at an offset. Returns whether the offset is new.
+    #[inline]
     pub(super) fn insert(&mut self, log: usize, offset: u64, message: Value<'_>) -> bool {
         let page = self.pages.entry((log, offset / PAGE)).or_default();
         let found = page.binary_search_by_key(&offset, |slot| slot.offset);
@@ -41,6 +42,7 @@ impl Logs {
     }
 
     /// The messages of a log from an offset on, with their offsets.
+    #[inline]
     pub(super) fn read(&self, log: usize, from: u64) -> impl Iterator<Item = (u64, Value<'_>)> {
         self.pages
             .range((log, from / PAGE)..=(log, u64::MAX))
@@ -49,6 +51,7 @@ impl Logs {
     }
 }
 
+#[inline]
 fn message_at(text: &str, start: usize) -> Value<'_> {
     Value::of_checked(&text[start..start + value_len(&text.as_bytes()[start..])])
 }

@@ -12,6 +12,7 @@ use crate::json::value::OwnedValue;
 use crate::nodes::record::to_value;
 
 /// Returns the records of the node with the index `own` in the current format.
+#[inline]
 pub(super) fn migrate(records: Vec<OwnedValue>, nodes: usize, own: usize) -> Vec<OwnedValue> {
     let mut watermarks = Watermarks { nodes, by_key: BTreeMap::new() };
     let mut migrated = Vec::new();
@@ -47,6 +48,7 @@ struct Watermarks {
 
 impl Watermarks {
     /// Records what an entry implies about the watermarks of its key. Returns the entry that replaces it.
+    #[inline]
     fn convert<'a>(&mut self, entry: Entry<'a>) -> Option<Entry<'a>> {
         match entry.kind {
             Kind::Message(message) => {
@@ -61,6 +63,7 @@ impl Watermarks {
         }
     }
 
+    #[inline]
     fn raise(&mut self, key: &str, offset: u64) {
         let all = self.by_key.entry(key.to_owned()).or_insert_with(|| (0..self.nodes as u64).collect());
         let watermark = &mut all[author(offset, self.nodes)];

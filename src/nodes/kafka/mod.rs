@@ -76,6 +76,7 @@ struct Key {
 }
 
 impl Handler for Kafka {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.names = cx.cluster().nodes().to_vec();
         self.names.sort_unstable();
@@ -97,6 +98,7 @@ impl Handler for Kafka {
         feed::start(cx);
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "send" => self.handle_send(request, cx),
@@ -116,6 +118,7 @@ impl Handler for Kafka {
         }
     }
 
+    #[inline]
     fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
         // Messages are never deleted, so a snapshot is worth its pause only if most of the log is other entries.
         if self.log.is_due() && self.log.len() > 2 * self.state_bytes {
@@ -123,6 +126,7 @@ impl Handler for Kafka {
         }
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
         read_record_with(record, "an entry, entries of a peer, or a stream", |parsed| {
@@ -136,6 +140,7 @@ impl Handler for Kafka {
 }
 
 impl Kafka {
+    #[inline]
     fn handle_send(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let key = request.string("key")?;
         let message = request.required("msg")?;
@@ -150,6 +155,7 @@ impl Kafka {
         cx.reply(request, "send_ok").field("offset", offset).send()
     }
 
+    #[inline]
     fn handle_commit_offsets(
         &mut self,
         request: &Request<'_>,
@@ -164,6 +170,7 @@ impl Kafka {
         cx.reply(request, "commit_offsets_ok").send()
     }
 
+    #[inline]
     fn handle_entries(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         only_from_peers(request, cx)?;
         let array = request.array("entries")?;
@@ -178,11 +185,13 @@ impl Kafka {
     }
 
     /// The committed offset of a key.
+    #[inline]
     fn committed(&self, key: &str) -> Option<u64> {
         self.keys.get(key)?.committed
     }
 
     /// Returns the messages from these offsets on, as many as fit in a response.
+    #[inline]
     fn poll(&self, offsets: BTreeMap<Box<str>, u64>) -> BTreeMap<Box<str>, Vec<(u64, Value<'_>)>> {
         let lowest_watermark = self.watermarks.iter().min().copied().unwrap_or_default();
         let mut room = MESSAGE_BYTES;
@@ -207,6 +216,7 @@ impl Kafka {
     }
 
     /// Applies and persists an entry of this node, and queues it for the other nodes.
+    #[inline]
     fn add(&mut self, entry: &Entry<'_>, cx: &mut Context<'_, Self>) {
         self.apply(entry);
         self.log.persist(entry, cx);
@@ -216,6 +226,7 @@ impl Kafka {
     }
 
     /// Applies a record from the disk.
+    #[inline]
     fn replay(&mut self, record: OwnedValue) {
         match Record::read(record.value()).expect("recovery checked the record") {
             Record::Own(entry) => {
@@ -233,6 +244,7 @@ impl Kafka {
     }
 
     /// Applies an entry of any node. An entry that was applied before has no effect.
+    #[inline]
     fn apply(&mut self, entry: &Entry<'_>) {
         let offset = entry.offset;
         match entry.kind {
@@ -250,6 +262,7 @@ impl Kafka {
         }
     }
 
+    #[inline]
     fn insert(&mut self, key: &str, offset: u64, message: Value<'_>) {
         let log = self.with_key(key, |key| key.log);
         self.end = self.end.max(offset + 1);
@@ -263,6 +276,7 @@ impl Kafka {
         }
     }
 
+    #[inline]
     fn note_watermark(&mut self, offset: u64) {
         let watermark = &mut self.watermarks[author(offset, self.names.len())];
         *watermark = offset.max(*watermark);
@@ -278,6 +292,7 @@ impl Kafka {
     }
 
     /// Raises this node's watermark above all received offsets.
+    #[inline]
     fn raise_watermark(&mut self, cx: &mut Context<'_, Self>) {
         if self.watermarks[self.own_index] < self.end {
             let nodes = self.names.len() as u64;
@@ -287,6 +302,7 @@ impl Kafka {
     }
 
     /// Replaces the log by the current state.
+    #[inline]
     fn snapshot(&mut self, cx: &mut Context<'_, Self>) {
         // The entries that describe the state, grouped by the node that created them.
         let mut states: Vec<_> =
@@ -319,6 +335,7 @@ impl Feed for Kafka {
 
     type Changes = Vec<OwnedValue>;
 
+    #[inline]
     fn changes(&self, after: u64) -> Option<(Vec<OwnedValue>, u64)> {
         let start =
             usize::try_from(after - self.forgotten).expect("the index is below the number of entries");
@@ -336,6 +353,7 @@ impl Feed for Kafka {
         if entries.is_empty() { None } else { Some((entries, last)) }
     }
 
+    #[inline]
     fn forget(&mut self, last: u64) {
         while self.forgotten < last {
             self.unsent.pop_front();

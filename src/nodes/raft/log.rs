@@ -49,17 +49,20 @@ impl Log {
         self.snapshot_index + self.entries.len() as Index
     }
 
+    #[inline]
     pub(super) fn last_term(&self) -> Term {
         self.entries.last().map_or(self.snapshot_term, |entry| entry.term)
     }
 
     /// Returns the entry at an index. `None` if the snapshot includes the entry, or if the log does not have it.
+    #[inline]
     pub(super) fn entry(&self, index: Index) -> Option<&Entry> {
         let offset = index.checked_sub(self.snapshot_index + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
     }
 
     /// The term of the entry at an index, if known.
+    #[inline]
     pub(super) fn term(&self, index: Index) -> Option<Term> {
         if index == self.snapshot_index {
             Some(self.snapshot_term)
@@ -69,12 +72,14 @@ impl Log {
     }
 
     /// At most `max` entries after an index.
+    #[inline]
     pub(super) fn entries_after(&self, index: Index, max: usize) -> &[Entry] {
         let start = self.count_up_to(index);
         &self.entries[start..self.entries.len().min(start + max)]
     }
 
     /// Replaces the entries after an index.
+    #[inline]
     pub(super) fn replace_after(&mut self, index: Index, entries: Vec<Entry>) {
         match self.compacted.len().saturating_sub(2 * entries.len()) {
             0 => self.compacted = Vec::new(),
@@ -86,6 +91,7 @@ impl Log {
     }
 
     /// Removes the entries up to an index. The snapshot must include these entries.
+    #[inline]
     pub(super) fn compact(&mut self, index: Index) {
         if let Some(term) = self.term(index) {
             let later = self.entries.split_off(self.count_up_to(index));
@@ -96,6 +102,7 @@ impl Log {
     }
 
     /// Starts the log with the leader's snapshot. Keeps later entries only if the log has the last entry of the snapshot.
+    #[inline]
     pub(super) fn start_from(&mut self, index: Index, term: Term) {
         if self.term(index) == Some(term) {
             return self.compact(index);
@@ -107,6 +114,7 @@ impl Log {
     }
 
     /// Number of stored entries up to an index.
+    #[inline]
     fn count_up_to(&self, index: Index) -> usize {
         let count = usize::try_from(index.saturating_sub(self.snapshot_index)).unwrap_or(usize::MAX);
         count.min(self.entries.len())

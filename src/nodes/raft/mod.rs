@@ -65,6 +65,7 @@ pub struct Raft {
 
 impl Raft {
     /// Creates a node that responds within this time. The intervals of heartbeats and elections are fractions of this time.
+    #[inline]
     pub fn new(answer_within: Duration) -> Self {
         Self {
             server: Server::new(answer_within),
@@ -80,12 +81,14 @@ impl Raft {
     /// A node with a planted bug.
     #[doc(hidden)]
     #[must_use]
+    #[inline]
     pub fn with_bug(self, bug: Bug) -> Self {
         Self { bug: Some(bug), ..self }
     }
 }
 
 impl Handler for Raft {
+    #[inline]
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.server.set_time(cx.now());
         let peers = cx.cluster().peers().map(str::to_owned).collect();
@@ -99,6 +102,7 @@ impl Handler for Raft {
         });
     }
 
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         self.server.set_time(cx.now());
         let handled = if cx.cluster().peers().any(|peer| peer == request.src()) {
@@ -113,6 +117,7 @@ impl Handler for Raft {
         handled
     }
 
+    #[inline]
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
         self.server.recover(record)?;
@@ -124,6 +129,7 @@ impl Handler for Raft {
 }
 
 impl Raft {
+    #[inline]
     fn client_of(&self, request: &Request<'_>, now: Instant) -> Result<Client, RpcError> {
         let Some(msg_id) = request.msg_id.and_then(Integer::as_u64) else {
             return Err(RpcError::malformed("msg_id: expected an integer of 64 bits"));
@@ -131,6 +137,7 @@ impl Raft {
         Ok(Client { id: request.src().to_owned(), msg_id, deadline: now + self.answer_within })
     }
 
+    #[inline]
     fn handle_message(
         &mut self,
         src: &str,
@@ -162,6 +169,7 @@ impl Raft {
     }
 
     /// Handles a client's command as the leader, forwards it, or waits for a leader.
+    #[inline]
     fn handle_command(
         &mut self,
         client: Client,
@@ -179,6 +187,7 @@ impl Raft {
         }
     }
 
+    #[inline]
     fn forward(
         &self,
         leader: &str,
@@ -199,6 +208,7 @@ impl Raft {
     }
 
     /// Handles waiting requests when a leader is known, and refuses those that have waited too long.
+    #[inline]
     fn handle_waiting(&mut self, cx: &mut Context<'_, Self>) {
         let has_leader = self.server.leader().is_some();
         while self.waiting.front().is_some_and(|(client, _)| has_leader || client.deadline <= cx.now()) {
@@ -214,6 +224,7 @@ impl Raft {
         }
     }
 
+    #[inline]
     fn propose(
         &mut self,
         client: Client,
@@ -228,6 +239,7 @@ impl Raft {
     }
 
     /// Executes the output of the server.
+    #[inline]
     fn execute_output(&mut self, cx: &mut Context<'_, Self>) {
         self.handle_waiting(cx);
         if self.log.is_due() {
@@ -258,6 +270,7 @@ impl Raft {
     }
 
     /// Reports the state to a test, if it has changed.
+    #[inline]
     fn report_state(&mut self) {
         let status = self.server.status();
         if self.reported.replace(status) != Some(status) {
@@ -267,6 +280,7 @@ impl Raft {
     }
 
     /// Starts or cancels the timer in [`Self::drain`].
+    #[inline]
     fn update_drain_timer(&mut self, cx: &mut Context<'_, Self>) {
         let has_clients = !self.waiting.is_empty() || self.server.has_clients();
         if has_clients && self.drain.is_none() {
@@ -281,6 +295,7 @@ impl Raft {
 }
 
 /// Responds to a client, unless the client has timed out. Another node may have forwarded the request.
+#[inline]
 fn respond(client: &Client, result: Result<Response, RpcError>, cx: &mut Context<'_, Raft>) {
     if client.deadline < cx.now() {
         return;
@@ -298,6 +313,7 @@ fn respond(client: &Client, result: Result<Response, RpcError>, cx: &mut Context
     sent.expect("its fields are valid");
 }
 
+#[inline]
 fn refuse(client: &Client, error: &RpcError, cx: &mut Context<'_, Raft>) -> Result<(), RpcError> {
     let msg_id = client.msg_id.to_string();
     cx.reply_for(&client.id, &msg_id, "error").field("code", error.code.0).field("text", &*error.text).send()

@@ -28,6 +28,7 @@ pub enum Bug {
 
 impl Bug {
     /// Runs after a record was recovered.
+    #[inline]
     pub(super) fn after_recovery(self, server: &mut Server) {
         if self == Self::ForgetsItsVote {
             server.voted_for = None;
@@ -35,6 +36,7 @@ impl Bug {
     }
 
     /// Runs before a message is handled.
+    #[inline]
     pub(super) fn before_message(self, server: &mut Server, message: &mut Message) {
         match (self, message) {
             (Self::VotesTwice, Message::RequestVote { is_pre: false, .. }) => server.voted_for = None,
@@ -57,6 +59,7 @@ impl Bug {
     }
 
     /// Runs before the output is executed.
+    #[inline]
     pub(super) fn before_output(self, server: &mut Server, output: &mut Vec<Output>) {
         let majority = server.majority();
         let last_index = server.log.last_index();
@@ -92,6 +95,7 @@ impl Bug {
     }
 
     /// Returns the response to a command, if the bug responds without the usual handling.
+    #[inline]
     pub(super) fn response(self, server: &Server, command: &Command) -> Option<Result<Response, RpcError>> {
         match (self, &server.role, command) {
             (Self::ReadsWhenDeposed, Role::Leader(_), Command::Read { key }) => {
@@ -103,11 +107,13 @@ impl Bug {
 }
 
 /// Whether an output persists the first entry of a leader.
+#[inline]
 fn is_no_op(output: &Output) -> bool {
     let Output::Persist(Record::Entries { entries, .. }) = output else { return false };
     entries.iter().all(|entry| entry.command.is_none())
 }
 
+#[inline]
 fn remove_no_op(output: &mut Output) {
     if let Output::Send { message: Message::AppendEntries { entries, .. }, .. } = output {
         entries.retain(|entry| entry.command.is_some());

@@ -30,6 +30,7 @@ pub(super) enum Command {
 
 impl Command {
     /// Returns error 12 if a key or value is too deep for the records and messages of a server.
+    #[inline]
     pub(super) fn check_depth(&self) -> Result<(), RpcError> {
         let fields: &[_] = match self {
             Self::Read { key } => &[("key", key)],
@@ -64,6 +65,7 @@ pub(super) struct Registers {
 
 impl Registers {
     /// Applies a command. Returns `None` if it was applied before.
+    #[inline]
     pub(super) fn apply(
         &mut self,
         client: &str,
@@ -77,6 +79,7 @@ impl Registers {
         Some(self.execute(command))
     }
 
+    #[inline]
     fn mark_applied(&mut self, client: &str, msg_id: u64) {
         let is_known = self.applied.insert(client.to_owned(), msg_id).is_some();
         if is_known {
@@ -91,6 +94,7 @@ impl Registers {
         }
     }
 
+    #[inline]
     fn execute(&mut self, command: &Command) -> Result<Response, RpcError> {
         match command {
             Command::Read { key } => self.read(key),
@@ -114,10 +118,12 @@ impl Registers {
     }
 
     /// Whether this or a later command of the client was applied.
+    #[inline]
     pub(super) fn has_applied(&self, client: &str, msg_id: u64) -> bool {
         self.applied.get(client).is_some_and(|&last| last >= msg_id)
     }
 
+    #[inline]
     pub(super) fn read(&self, key: &OwnedValue) -> Result<Response, RpcError> {
         match self.values.get(key.raw()) {
             Some(value) => Ok(Response::Read(value.clone())),
@@ -126,6 +132,7 @@ impl Registers {
     }
 }
 
+#[inline]
 fn no_key(key: &OwnedValue) -> RpcError {
     RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, format!("there is no key {}", key.raw()))
 }

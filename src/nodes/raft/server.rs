@@ -124,6 +124,7 @@ struct Read {
 
 impl Server {
     /// Creates a server. The intervals of its heartbeats and elections are fractions of `answer_within`.
+    #[inline]
     pub(super) fn new(answer_within: Duration) -> Self {
         let part = |parts: u64| Duration::from_micros((answer_within.as_micros() / parts).max(1_000));
         Self {
@@ -149,6 +150,7 @@ impl Server {
     ///
     /// # Errors
     /// If `record` is not a record of Raft.
+    #[inline]
     pub(super) fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         match read_record(record, "a record of Raft")? {
             Record::Vote { term, voted_for } => {
@@ -169,6 +171,7 @@ impl Server {
     }
 
     /// Starts the server as a member of a cluster.
+    #[inline]
     pub(super) fn start(&mut self, id: String, peers: Vec<String>, seed: u64) {
         self.id = id;
         self.peers = peers;
@@ -176,6 +179,7 @@ impl Server {
         self.reset_election_timer();
     }
 
+    #[inline]
     pub(super) fn status(&self) -> Status {
         let role = match self.role {
             Role::Follower { .. } => "follower",
@@ -190,6 +194,7 @@ impl Server {
         }
     }
 
+    #[inline]
     pub(super) fn set_time(&mut self, now: Instant) {
         self.now = now;
     }
@@ -200,6 +205,7 @@ impl Server {
     }
 
     /// Returns the leader, if it is known.
+    #[inline]
     pub(super) fn leader(&self) -> Option<&str> {
         match &self.role {
             Role::Leader(_) => Some(&self.id),
@@ -209,24 +215,29 @@ impl Server {
     }
 
     /// Whether this server is the leader and clients wait for its responses.
+    #[inline]
     pub(super) fn has_clients(&self) -> bool {
         matches!(&self.role, Role::Leader(leader) if !(leader.writes.is_empty() && leader.reads.is_empty()))
     }
 
     /// Takes the output since the last call.
+    #[inline]
     pub(super) fn take_output(&mut self) -> Vec<Output> {
         mem::take(&mut self.output)
     }
 
+    #[inline]
     fn send(&mut self, to: &str, message: Message) {
         self.output.push(Output::Send { to: to.to_owned(), message });
     }
 
+    #[inline]
     fn respond(&mut self, client: Client, result: Result<Response, RpcError>) {
         self.output.push(Output::Respond(client, result));
     }
 
     /// The size of a majority.
+    #[inline]
     pub(super) fn majority(&self) -> usize {
         self.peers.len().div_ceil(2) + 1
     }
@@ -235,6 +246,7 @@ impl Server {
 /// Rules for all servers.
 impl Server {
     /// Handles a message of another server.
+    #[inline]
     pub(super) fn handle_message(&mut self, src: &str, message: Message) {
         match message {
             Message::RequestVote { term, last_log_index, last_log_term, is_pre } => {
@@ -266,6 +278,7 @@ impl Server {
     }
 
     /// If a request or response has a term T > currentTerm: set currentTerm = T, convert to follower (§5.1).
+    #[inline]
     fn update_term(&mut self, term: Term) {
         if term > self.current_term {
             self.current_term = term;
@@ -275,12 +288,14 @@ impl Server {
         }
     }
 
+    #[inline]
     fn persist_vote(&mut self) {
         let record = Record::Vote { term: self.current_term, voted_for: self.voted_for.clone() };
         self.output.push(Output::Persist(record));
     }
 
     /// Replaces the entries after an index, and persists the change.
+    #[inline]
     pub(super) fn append_after(&mut self, after: Index, entries: Vec<Entry>) {
         self.output.push(Output::Persist(Record::Entries { after, entries: entries.clone() }));
         self.log.replace_after(after, entries);
@@ -288,6 +303,7 @@ impl Server {
 
     /// If commitIndex > lastApplied: increment lastApplied, apply log[lastApplied] to the state machine (§5.3), and respond to
     /// the client.
+    #[inline]
     pub(super) fn commit(&mut self, index: Index) {
         self.commit_index = self.commit_index.max(index);
         while self.last_applied < self.commit_index {
@@ -308,11 +324,13 @@ impl Server {
     }
 
     /// Replaces the applied entries by a snapshot (§7).
+    #[inline]
     pub(super) fn compact(&mut self) {
         self.log.compact(self.last_applied);
         self.persist_snapshot();
     }
 
+    #[inline]
     fn persist_snapshot(&mut self) {
         let record = Record::Snapshot {
             term: self.current_term,
@@ -324,6 +342,7 @@ impl Server {
     }
 
     /// Handles elections, timeouts and heartbeats that are due.
+    #[inline]
     pub(super) fn tick(&mut self) {
         let now = self.now;
         let majority = self.majority();
@@ -350,6 +369,7 @@ impl Server {
 
 /// Followers (§5.2, §5.3): respond to RPCs from candidates and leaders.
 impl Server {
+    #[inline]
     fn become_follower(&mut self, leader: Option<String>) {
         let role = mem::replace(&mut self.role, Role::Follower { leader });
         let Role::Leader(deposed) = role else { return };
@@ -367,12 +387,14 @@ impl Server {
     }
 
     /// If the election timeout elapses without an RPC from a current leader or a vote granted: stand for election.
+    #[inline]
     fn reset_election_timer(&mut self) {
         let timeout = self.timing.election_timeout.as_micros();
         self.election_at = self.now + Duration::from_micros(timeout + self.rng.u64(0..=timeout));
     }
 
     /// Follows the leader that sent a message. Returns `false` if term < currentTerm.
+    #[inline]
     fn follow(&mut self, leader: &str, term: Term) -> bool {
         self.update_term(term);
         if term < self.current_term {
@@ -388,6 +410,7 @@ impl Server {
     }
 
     /// Appends entries of the leader. Returns the last index at which the logs agree, or an upper bound of it as an error.
+    #[inline]
     fn append_entries(
         &mut self,
         prev_log_index: Index,
@@ -426,6 +449,7 @@ impl Server {
     }
 
     /// Replaces the state by the leader's snapshot (§7).
+    #[inline]
     fn install_snapshot(&mut self, index: Index, term: Term, registers: Registers) {
         if index <= self.commit_index {
             return;
@@ -438,12 +462,14 @@ impl Server {
         self.persist_snapshot();
     }
 
+    #[inline]
     fn send_append_result(&mut self, leader: &str, result: Result<Index, Index>, round: u64) {
         let is_refused = result.is_err();
         let (Ok(match_index) | Err(match_index)) = result;
         self.send(leader, Message::AppendResult { term: self.current_term, is_refused, match_index, round });
     }
 
+    #[inline]
     fn handle_request_vote(&mut self, candidate: &str, term: Term, last_log: (Term, Index), is_pre: bool) {
         if !is_pre {
             self.update_term(term);
@@ -475,12 +501,14 @@ impl Server {
 /// Candidates (§5.2).
 impl Server {
     /// Starts an election with a pre-vote.
+    #[inline]
     fn stand_for_election(&mut self) {
         self.reset_election_timer();
         self.request_votes(self.current_term + 1, true);
     }
 
     /// On conversion to candidate: increment currentTerm, vote for self, reset the election timer, send `RequestVote`.
+    #[inline]
     fn start_election(&mut self) {
         self.current_term += 1;
         self.voted_for = Some(self.id.clone());
@@ -489,6 +517,7 @@ impl Server {
         self.request_votes(self.current_term, false);
     }
 
+    #[inline]
     fn request_votes(&mut self, term: Term, is_pre: bool) {
         self.role = Role::Candidate { is_pre, votes: BTreeSet::new() };
         let last_log_index = self.log.last_index();
@@ -499,6 +528,7 @@ impl Server {
         self.count_vote(self.id.clone(), is_pre);
     }
 
+    #[inline]
     fn handle_vote(&mut self, voter: &str, term: Term, is_granted: bool, is_pre: bool) {
         // A granted pre-vote has the term of the next election, which has not started.
         if !(is_pre && is_granted) {
@@ -510,6 +540,7 @@ impl Server {
     }
 
     /// If votes are received from a majority of servers: become leader.
+    #[inline]
     fn count_vote(&mut self, voter: String, is_pre_vote: bool) {
         let majority = self.majority();
         let Role::Candidate { is_pre, votes } = &mut self.role else { return };
@@ -527,6 +558,7 @@ impl Server {
 /// Leaders (§5.3, §5.4).
 impl Server {
     /// Upon election: append an entry of the new term, so that earlier entries can be committed (§8), and send heartbeats.
+    #[inline]
     fn become_leader(&mut self) {
         let last = self.log.last_index();
         let follower = || Follower { next_index: last + 1, match_index: 0, round: 0, responded_at: self.now };
@@ -548,6 +580,7 @@ impl Server {
 
     /// If a command is received from a client: append an entry to the log, respond after it is applied. A read needs no entry.
     /// If this returns an error, no entry was appended.
+    #[inline]
     pub(super) fn propose(&mut self, client: Client, command: Command) -> Result<(), RpcError> {
         let Role::Leader(leader) = &mut self.role else {
             return Err(RpcError::temporarily_unavailable("this server is not the leader"));
@@ -583,6 +616,7 @@ impl Server {
         Ok(())
     }
 
+    #[inline]
     fn schedule_broadcast(&mut self) {
         if let Role::Leader(leader) = &mut self.role
             && !leader.is_scheduled
@@ -594,6 +628,7 @@ impl Server {
 
     /// If last log index ≥ nextIndex for a follower: send `AppendEntries` with the entries from nextIndex on. Other followers
     /// get an empty `AppendEntries` as a heartbeat.
+    #[inline]
     pub(super) fn broadcast(&mut self) {
         let Role::Leader(leader) = &mut self.role else { return };
         leader.round += 1;
@@ -625,6 +660,7 @@ impl Server {
 
     /// If successful: update nextIndex and matchIndex for the follower. If `AppendEntries` fails because of log
     /// inconsistency: decrement nextIndex, and retry.
+    #[inline]
     fn handle_append_result(
         &mut self,
         src: &str,
@@ -660,6 +696,7 @@ impl Server {
 
     /// If there is an N > commitIndex such that a majority of matchIndex[i] ≥ N, and log[N].term == currentTerm: set
     /// commitIndex = N (§5.4).
+    #[inline]
     fn advance_commit_index(&mut self) {
         let Role::Leader(leader) = &self.role else { return };
         let index = leader.match_indexes(self.log.last_index())[self.majority() - 1];
@@ -669,6 +706,7 @@ impl Server {
     }
 
     /// Responds to each read whose round a majority has acknowledged. This proves that the server led when the read arrived.
+    #[inline]
     fn serve_reads(&mut self) {
         let majority = self.majority();
         let Role::Leader(leader) = &mut self.role else { return };
@@ -692,6 +730,7 @@ impl Server {
 
 impl Leader {
     /// Records the `msg_id` of a request. Returns `false` if the request is a duplicate.
+    #[inline]
     fn register_request(&mut self, client: &Client) -> bool {
         if self.latest.len() > PENDING_MAX {
             self.latest.clear();
@@ -706,6 +745,7 @@ impl Leader {
     }
 
     /// The match index of each server, in descending order.
+    #[inline]
     pub(super) fn match_indexes(&self, last_index: Index) -> Vec<Index> {
         let followers = self.followers.values().map(|follower| follower.match_index);
         let mut indexes: Vec<Index> = followers.chain([last_index]).collect();
