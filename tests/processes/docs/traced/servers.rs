@@ -70,12 +70,15 @@ fn the_adapter_on_the_page_runs() {
 #[ignore = "slow"]
 fn only_the_serializable_reads_of_etcd_are_stale() {
     let options = "test --hosts -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
-    let test =
-        |adapter| run("etcd", options, &["partition n0|n1,n2 at 3s for 4s"], adapter, &folder("etcd-reads"));
-    let Some((status, output)) = test(&["etcd_node.py"]) else { return };
+    let test = |options: &str, adapter| {
+        run("etcd", options, &["partition n0|n1,n2 at 3s for 4s"], adapter, &folder("etcd-reads"))
+    };
+    let Some((status, output)) = test(options, &["etcd_node.py"]) else { return };
     assert_eq!(status, 0, "{output}");
 
-    let (status, output) = test(&["etcd_node.py", "--serializable"]).unwrap();
+    // In some seeds, the client of n0 waits for writes until the partition ends. Which seeds depends on the machine.
+    let options = format!("{options} --test-count 10");
+    let (status, output) = test(&options, &["etcd_node.py", "--serializable"]).unwrap();
     assert!(status == 1 && output.contains("not linearizable"), "{output}");
 }
 
