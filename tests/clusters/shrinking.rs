@@ -25,7 +25,7 @@ use super::broken_nodes::{
 };
 use super::explore::bytes;
 use super::raft;
-use crate::support::is_ci;
+use crate::support::has_all_seeds;
 
 /// Finds a failure, shrinks and repeats it, and prints a line of the table. Returns the remaining faults and operations. The
 /// number of tries limits the shrinking, so that the result does not depend on the machine.
@@ -124,7 +124,7 @@ fn raft(name: &str, settings: fn(u64) -> Settings, bug: Option<Bug>, loses_ackno
     };
     let run = |world: &mut World| raft::simulate(world, bug, loses_acknowledged_writes);
     // A minimal plan would take minutes.
-    explore(name, &LinKv, short, run, if is_ci() { 300 } else { 30 });
+    explore(name, &LinKv, short, run, if has_all_seeds() { 300 } else { 30 });
 }
 
 #[test]

@@ -19,7 +19,7 @@ use std::thread;
 
 use serde_json::Value;
 
-pub use self::sample::{is_ci, sample};
+pub use self::sample::{has_all_seeds, sample};
 pub use self::watchdog::watch;
 
 pub const INIT: &str = r#"{"id":0,"src":"c0","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]}}"#;
@@ -241,7 +241,8 @@ pub fn installed(names: &[&str]) -> Option<PathBuf> {
 
 /// Skips a test that needs a program. With `CI=true`, the test fails.
 fn missing<T>(program: &str) -> Option<T> {
-    assert!(!is_ci(), "{program} is not installed, and CI=true allows no skipped test");
+    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
+    assert!(!is_ci, "{program} is not installed, and CI=true allows no skipped test");
     skip(&format!("{program} is not installed"));
     None
 }

@@ -8,7 +8,7 @@ use std::{env, fs};
 use fastrand::Rng;
 use serde_json::Value;
 
-use crate::support::{numbered_folder, python, run_text};
+use crate::support::{has_all_seeds, numbered_folder, python, run_text};
 
 /// Returns a folder with messenger as `tools/messenger`, and with a subfolder.
 fn root() -> PathBuf {
@@ -69,7 +69,7 @@ fn draw(rng: &mut Rng) -> (String, String) {
 
 #[test]
 fn the_command_of_a_report_resolves_to_the_same_job() {
-    for seed in 0..if env::var_os("CI").is_some() { 60 } else { 12 } {
+    for seed in 0..if has_all_seeds() { 60 } else { 12 } {
         let mut rng = Rng::with_seed(seed);
         let (root, (keys, flags)) = (root(), draw(&mut rng));
         let folder = rng.choice(["", "src"]).unwrap();

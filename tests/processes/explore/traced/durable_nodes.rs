@@ -1,11 +1,11 @@
 //! Searches for lost writes in the durable nodes of this crate, as processes with their real logs.
 
-use crate::support::{folder, is_ci, messenger, run_text};
+use crate::support::{folder, has_all_seeds, messenger, run_text};
 
 const FAULTS: [&str; 4] = ["kill", "power-loss", "strict-power-loss", "disk-error"];
 
 fn explore(node: &str, options: &str) {
-    let seeds = if is_ci() { "16" } else { "2" };
+    let seeds = if has_all_seeds() { "16" } else { "2" };
     let mut command = messenger(&["explore", "--sim", "--seeds", seeds, "--shrink", "0"]);
     command.args(["--nemesis", &FAULTS.join(",")]).args(options.split(' '));
     command.arg("--store").arg(folder(node));
@@ -14,7 +14,7 @@ fn explore(node: &str, options: &str) {
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");
     assert!(stdout.contains("no seed failed") && !stdout.contains("nothing to act on"), "{stdout}");
-    if is_ci() {
+    if has_all_seeds() {
         let line = |start| stdout.lines().find_map(|line| Some(line.split_once(start)?.1)).unwrap();
         assert!(FAULTS.iter().all(|fault| line("; faults: ").contains(&format!(" {fault}"))), "{stdout}");
         // The few seeds with a plain power loss can find all writes synced.
