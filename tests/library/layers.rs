@@ -241,7 +241,7 @@ fn the_architecture_page_lists_the_layers_from_the_bottom_up() {
     assert_eq!(listed("## Folders of the workbench"), WORKBENCH);
 }
 
-/// The core, the simulator and the checkers compile on other systems, which `.ci/run` also checks with a compiler.
+/// The core, the simulator and the checkers compile on other systems, which `.ci/run all` also checks with a compiler.
 #[test]
 fn only_the_shells_need_unix() {
     let mut files = BTreeMap::new();

@@ -7,7 +7,7 @@ use std::path::Path;
 use messenger::store::{Folder, Records, Store as _};
 use serde_json::{Value, json};
 
-use crate::support::{Node, folder, messenger};
+use crate::support::{Node, folder, messenger, sample};
 
 const NODES: [&str; 7] =
     ["broadcast", "g-set", "g-counter", "pn-counter", "kafka", "txn-rw-register", "raft"];
@@ -136,13 +136,16 @@ impl Process {
     }
 }
 
+/// Without `ALL_SEEDS=true`, a node restarts after every tenth write.
 fn restart_after_each_write(end: End) {
     for name in NODES {
         let data = folder(&format!("{name}-{end:?}"));
-        for count in 0..=300 {
+        let mut written = 0;
+        for last in sample(0..=300) {
             let mut process = Process::start_ready(name, &data);
-            process.check(count);
-            process.write(count);
+            process.check(written);
+            (written..=last).for_each(|number| process.write(number));
+            written = last + 1;
             process.end(end);
         }
     }
