@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # Start it by hand before a release, for `.ci/run all`.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -20,8 +22,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The comparison with released versions needs their commits.
+          # The comparison with the newest release needs its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - run: .ci/run ${{ github.event_name == 'workflow_dispatch' && 'all' || '' }}
