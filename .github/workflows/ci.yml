@@ -13,7 +13,7 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       # .ci/run installs packages of Debian as root. The counts in perf/instructions.txt depend on the compiler.
       image: rust:1.95-bookworm
