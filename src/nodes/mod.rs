@@ -1,7 +1,7 @@
 //! The nodes of this crate, one file per workload.
 
 // Each function of a node is generic or `#[inline]`. So it becomes machine code only in a program that uses that node.
-// Otherwise these nodes would take over half of the library's compile time in each project. `.ci/starter builds` checks this.
+// Otherwise these nodes would take over half of the library's compile time in a starter. `.ci/starter builds` checks this.
 
 pub mod broadcast;
 pub mod counter;
