@@ -35,6 +35,7 @@ pub struct LinKv {
 impl LinKv {
     /// Creates a node that responds within this time. Set [`Config::answer_within`](crate::Config::answer_within) to the same
     /// time: it drops late responses after a pause of the process.
+    #[inline]
     pub const fn new(answer_within: Duration) -> Self {
         let timeout_us = answer_within.as_micros().saturating_sub(MARGIN.as_micros());
         Self { timeout: Duration::from_micros(timeout_us) }

@@ -43,6 +43,7 @@ fn start_name<W>(cx: &mut Context<'_, W>) -> String {
 }
 
 /// Returns the timeout for a call to a service. Two calls, one after the other, take less than `answer_within`.
+#[inline]
 const fn service_timeout(answer_within: Duration) -> Duration {
     Duration::from_micros(answer_within.as_micros() / 20 * 9)
 }

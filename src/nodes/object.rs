@@ -35,6 +35,7 @@ pub struct Object {
 
 impl Object {
     /// A node that responds within this time.
+    #[inline]
     pub const fn new(kind: Kind, answer_within: Duration) -> Self {
         Self { kind, timeout: service_timeout(answer_within) }
     }

@@ -32,6 +32,7 @@ pub(super) struct DiskLog {
 
 impl DiskLog {
     /// Counts the bytes of a record.
+    #[inline]
     pub(super) const fn note(&mut self, record: &[u8]) {
         self.record_bytes += record.len();
     }
@@ -51,6 +52,7 @@ impl DiskLog {
     }
 
     /// The length of the log in bytes.
+    #[inline]
     pub(super) const fn len(&self) -> usize {
         self.snapshot_bytes + self.record_bytes
     }

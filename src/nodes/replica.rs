@@ -35,6 +35,7 @@ struct Log {
 }
 
 impl Log {
+    #[inline]
     const fn len(&self) -> u64 {
         self.values.len() as u64
     }

@@ -46,6 +46,7 @@ type Total = (i128, String);
 
 impl SeqKvCounter {
     /// Creates a node that responds within this time, if each call to the service takes less than half of this time.
+    #[inline]
     pub const fn new(answer_within: Duration) -> Self {
         Self {
             timeout: service_timeout(answer_within),

@@ -85,6 +85,7 @@ type Slot = (String, Appends);
 
 impl TxnListAppend {
     /// Creates a node that responds within this time, if each call to the service takes less than half of this time.
+    #[inline]
     pub const fn new(answer_within: Duration) -> Self {
         Self {
             timeout: service_timeout(answer_within),

@@ -42,10 +42,12 @@ pub(super) enum Kind<'a> {
 }
 
 impl<'a> Entry<'a> {
+    #[inline]
     pub(super) const fn new(kind: Kind<'a>, key: &'a str, offset: u64) -> Self {
         Self { key: Cow::Borrowed(key), offset, kind }
     }
 
+    #[inline]
     pub(super) const fn watermark(offset: u64) -> Self {
         Self::new(Kind::Watermark, "", offset)
     }

@@ -22,6 +22,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    #[inline]
     pub(super) const fn no_op(term: Term) -> Self {
         Self { term, client: String::new(), msg_id: 0, command: None }
     }
@@ -41,10 +42,12 @@ pub(super) struct Log {
 
 impl Log {
     /// The last index in the snapshot.
+    #[inline]
     pub(super) const fn snapshot_index(&self) -> Index {
         self.snapshot_index
     }
 
+    #[inline]
     pub(super) const fn last_index(&self) -> Index {
         self.snapshot_index + self.entries.len() as Index
     }

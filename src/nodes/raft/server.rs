@@ -200,6 +200,7 @@ impl Server {
     }
 
     /// How often to call [`tick`](Self::tick).
+    #[inline]
     pub(super) const fn tick_interval(&self) -> Duration {
         Duration::from_micros(self.timing.heartbeat.as_micros() / 4)
     }
