@@ -97,7 +97,7 @@
 //! # Test it
 //!
 //! `messenger test -w echo --bin target/debug/my-node` tests the process as Maelstrom does. A unit test can run nodes in one
-//! process and in virtual time (`cargo test --features messenger/workbench`):
+//! process and in virtual time (feature `workbench`; in the starter, `cargo test --features workbench`):
 //!
 #![cfg_attr(feature = "workbench", doc = "```")]
 #![cfg_attr(not(feature = "workbench"), doc = "```ignore")]
