@@ -127,7 +127,8 @@
 //! | `args` | command-line options for your node: `args::run` |
 //! | `workbench` | `workbench::TestCluster`, `workbench::simulate`, checkers, reports |
 //! | `cli` (default) | the command `messenger`; includes `args`, `serde` and `workbench` |
-#![forbid(unsafe_code)]
+// The only exception registers a signal handler: see `reactor/fatal.rs`.
+#![deny(unsafe_code)]
 // Only the command line with the tracer uses all private items, so only that build can find unused ones.
 #![cfg_attr(
     not(all(feature = "cli", target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
