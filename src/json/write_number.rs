@@ -112,7 +112,54 @@ fn write_groups(number: u64, out: &mut Vec<u8>) {
     append_first(out, &eight_digits(number % GROUP).to_le_bytes(), 8);
 }
 
-/// Number of bytes after a text that [`write_with_comma`] can overwrite.
+/// Collects numbers with a comma after each. Its length stays in a register, unlike that of the output.
+pub(crate) struct NumberList {
+    text: [u8; Self::SIZE + PADDING],
+    length: usize,
+}
+
+impl NumberList {
+    const SIZE: usize = 256;
+
+    #[inline(always)]
+    pub(crate) const fn new() -> Self {
+        Self { text: [0; _], length: 0 }
+    }
+
+    /// Adds a number and a comma. Returns `false` if the number has more than seven digits, or if there is no room.
+    #[inline(always)]
+    pub(crate) fn push(&mut self, number: u64) -> bool {
+        if self.length > Self::SIZE {
+            return false;
+        }
+        let room = &mut self.text[self.length..][..PADDING];
+        let length = if let Some(Short { digits, .. }) = short(number) {
+            room[..4].copy_from_slice(digits);
+            usize::from(digits[3] & 3)
+        } else if number < GROUP / 10 {
+            let digits = eight_digits(number);
+            let leading_zeros = ((digits ^ ZEROS) >> 8 | 1 << 48).trailing_zeros() as usize / 8;
+            room.copy_from_slice(&(digits >> 8 >> (8 * leading_zeros)).to_le_bytes());
+            7 - leading_zeros
+        } else {
+            return false;
+        };
+        room[length] = b',';
+        self.length += length + 1;
+        true
+    }
+
+    /// Moves the text to the output.
+    #[inline(always)]
+    pub(crate) fn drain(&mut self, out: &mut Vec<u8>) {
+        if self.length > 0 {
+            out.extend_from_slice(&self.text[..self.length]);
+            self.length = 0;
+        }
+    }
+}
+
+/// Number of bytes after a text that [`write_with_comma`] and a [`NumberList`] can overwrite.
 pub(crate) const PADDING: usize = 8;
 
 /// Writes a number of `length` digits and a comma. Returns the room after them.

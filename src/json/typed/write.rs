@@ -2,6 +2,7 @@
 //!
 //! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
+use std::any::type_name;
 use std::fmt;
 use std::mem;
 use std::ops::Range;
@@ -17,6 +18,7 @@ use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
+use crate::json::write_number::NumberList;
 
 /// Appends a value.
 ///
@@ -52,6 +54,17 @@ fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
 
 /// Up to this many elements, a set is sorted as text, which allocates nothing.
 const SMALL_SET: usize = 12;
+
+/// From this many elements on, an array of integers is written through a [`NumberList`].
+const LONG_ARRAY: usize = 16;
+
+/// Whether `T` is a usual integer, or a reference to one. A probe of any other type can have an effect. The compiler
+/// evaluates this function.
+#[inline(always)]
+fn is_integer<T>() -> bool {
+    let name = type_name::<T>();
+    matches!(name, "&i64" | "&u64" | "&usize" | "&i32" | "&u32" | "i64" | "u64" | "usize" | "i32" | "u32")
+}
 
 /// What a [`Writer`] writes.
 pub(super) type Form = u8;
@@ -297,6 +310,8 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         let mut array = self.serialize_seq(None)?;
         if sorts_collection::<I>() {
             array.sorted_elements(elements.into_iter())?;
+        } else if is_integer::<I::Item>() {
+            array.integers(elements.into_iter())?;
         } else {
             for element in elements {
                 array.element(&element)?;
@@ -393,6 +408,26 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         let key = self.key(key)?;
         write_value(value, self.out)?;
         Ok(key)
+    }
+
+    /// Writes all elements of an array of [integers](is_integer).
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn integers(&mut self, mut elements: impl Iterator<Item: Serialize>) -> Written {
+        if elements.size_hint().0 < LONG_ARRAY {
+            return elements.try_for_each(|element| self.element(&element));
+        }
+
+        let mut list = NumberList::new();
+        for element in elements {
+            if !as_natural(&element).is_some_and(|number| list.push(number)) {
+                list.drain(self.out);
+                write_value(&element, self.out)?;
+                self.out.push(b',');
+            }
+        }
+        list.drain(self.out);
+        self.out.pop_if(|last| *last == b',');
+        Ok(())
     }
 
     /// Writes all members of a map in the order of the texts of their keys.
