@@ -166,7 +166,7 @@ pub mod workbench;
 pub use crate::json::value::{OwnedValue, Value};
 pub use crate::node::{
     Answer, AtInit, CallError, Cluster, Config, Context, Handle, Handler, HandlerFn, Remote, Request, Task,
-    at_init, handler_fn,
+    TypedHandler, at_init, handler_fn,
 };
 #[cfg(unix)]
 pub use crate::reactor::Options;

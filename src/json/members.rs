@@ -1,7 +1,9 @@
 //! The positions of a body's keys and values in a line.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 
+use super::parser::with_parser;
 use super::tape::{Entry, Pairs, Tag, Tape, Tree};
 use super::text::Text;
 use super::unescape::{is_named, name_at};
@@ -19,6 +21,37 @@ pub(crate) enum Members<'a> {
     Taped(Tree<'a>),
     /// The positions that a template computes from the slots of the line.
     Templated(&'a Layout, &'a Slots),
+    /// A body that was read in one [pass](super::pass), which leaves no positions.
+    Lazy(&'a LazyTape<'a>),
+}
+
+/// A checked body, whose tape is written when it is first needed.
+#[derive(Debug)]
+pub(crate) struct LazyTape<'a> {
+    text: Text<'a>,
+    body: Entry,
+    /// With a `OnceCell`, a `Body` would not be `Sync`.
+    inner: OnceLock<Vec<Entry>>,
+}
+
+impl<'a> LazyTape<'a> {
+    #[inline(always)]
+    pub(crate) const fn new(text: Text<'a>, body: Range<usize>) -> Self {
+        Self { text, body: Entry::new(Tag::Object, body), inner: OnceLock::new() }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn tree(&self) -> Tree<'_> {
+        let inner = self.inner.get_or_init(|| {
+            with_parser(|parser| {
+                let message = parser.tree(self.text).expect("the pass has checked the line");
+                let body = message.pairs().find(|(_, value)| value.root.start == self.body.start);
+                body.expect("a message has a body").1.inner.to_vec()
+            })
+        });
+        Tree { root: self.body, inner }
+    }
 }
 
 /// The values that a template has found in a line.
@@ -71,6 +104,7 @@ impl<'a> Members<'a> {
         match self {
             Self::Taped(body) => body.root,
             Self::Templated(layout, slots) => Entry::new(Tag::Object, slots.range(&layout.body)),
+            Self::Lazy(lazy) => lazy.body,
         }
     }
 
@@ -78,9 +112,16 @@ impl<'a> Members<'a> {
     #[inline(always)]
     pub(crate) fn find(&self, text: Text<'_>, name: &str) -> Option<Tree<'a>> {
         match self {
-            Self::Taped(body) => find_last(text, body.pairs(), name),
             Self::Templated(layout, slots) => Some(slots.value(layout.find(name)?)),
+            _ => self.find_in_tape(text, name),
         }
+    }
+
+    #[inline(never)]
+    fn find_in_tape(&self, text: Text<'_>, name: &str) -> Option<Tree<'a>> {
+        let Iter::Taped(pairs) = self.iter() else { return None };
+        let (_, value) = pairs.filter(|&(key, _)| is_named(text, key, name)).last()?;
+        Some(value)
     }
 
     /// Iterates over the keys and values.
@@ -89,6 +130,7 @@ impl<'a> Members<'a> {
         match self {
             Self::Taped(body) => Iter::Taped(body.pairs()),
             Self::Templated(layout, slots) => Iter::Templated(layout.members.iter(), slots),
+            Self::Lazy(lazy) => Iter::Taped(lazy.tree().pairs()),
         }
     }
 
@@ -96,6 +138,7 @@ impl<'a> Members<'a> {
     pub(crate) fn to_tape(self) -> Vec<Entry> {
         match self {
             Self::Taped(body) => body.inner.to_vec(),
+            Self::Lazy(lazy) => lazy.tree().inner.to_vec(),
             Self::Templated(layout, slots) => {
                 let mut tape = Vec::with_capacity(2 * layout.members.len() + slots.tape.len());
                 for (key, value) in self.iter() {
@@ -155,12 +198,6 @@ fn as_reserved(name: &[u8]) -> Option<&'static str> {
         b"in_reply_to" => Some("in_reply_to"),
         _ => None,
     }
-}
-
-#[inline(never)]
-fn find_last<'a>(text: Text<'_>, pairs: Pairs<'a>, name: &str) -> Option<Tree<'a>> {
-    let (_, value) = pairs.filter(|&(key, _)| is_named(text, key, name)).last()?;
-    Some(value)
 }
 
 impl Layout {

@@ -1,38 +1,40 @@
-//! Reads the arrays and objects in the slots of a [template](super::template).
+//! Checks single arrays and objects of a line, such as those in the slots of a template.
 
 use std::num::NonZeroUsize;
 
 use memchr::memchr;
 
-use crate::json::direct::check_direct;
-use crate::json::grammar::Progress;
-use crate::json::index::Index;
-use crate::json::indexed::check_indexed;
-use crate::json::naturals::naturals_len;
-use crate::json::tape::{Entry, Tag, Tape};
-use crate::json::text::MAX_DEPTH;
+use super::direct::check_direct;
+use super::grammar::Progress;
+use super::index::Index;
+use super::indexed::check_indexed;
+use super::naturals::naturals_len;
+use super::tape::{Entry, Tag, Tape};
+use super::text::MAX_DEPTH;
 
-/// Number of objects around the value of a field: the envelope and the body.
-const FIELD_DEPTH: usize = 2;
+/// Maximum levels in the value of a field. The envelope and the body are around it.
+pub(crate) const FIELD_LEVELS: usize = MAX_DEPTH - 2;
 
 /// Checks nested values. simd-json indexes a line once, from the first value on that has many entries or unusual white space.
 #[derive(Debug)]
-pub(super) struct NestedReader {
-    pub(super) index: Index,
+pub(crate) struct NestedReader {
+    pub(crate) index: Index,
     /// Whether `index` belongs to the current line.
     is_indexed: bool,
+    /// Maximum levels of the next value.
+    pub(super) levels: usize,
 }
 
 impl NestedReader {
-    pub(super) fn new() -> Self {
-        Self { index: Index::new(), is_indexed: false }
+    pub(crate) fn new() -> Self {
+        Self { index: Index::new(), is_indexed: false, levels: FIELD_LEVELS }
     }
 
-    /// Appends the array or object of a slot to the tape, and returns its end. An empty tape means a new line.
+    /// Appends the array or object at `start` to the tape, and returns its end. An empty tape means a new line.
     ///
     /// The line begins with `bytes`, and ends at `length` or a newline. Sets `escapes` if the value can have a backslash.
     #[inline(never)]
-    pub(super) fn read(
+    pub(crate) fn read(
         &mut self,
         bytes: &[u8],
         length: Option<NonZeroUsize>,
@@ -49,7 +51,7 @@ impl NestedReader {
             tape.push(Entry::new(Tag::Naturals, start..start + length));
             return Some(start + length);
         }
-        let mut progress = Progress::new(start, MAX_DEPTH - FIELD_DEPTH);
+        let mut progress = Progress::new(start, self.levels);
         match check_direct(bytes, &mut progress, escapes, tape) {
             Some(end) => (end <= line.len()).then_some(end),
             None => self.read_indexed(bytes, length, start, &progress, escapes, tape),
@@ -82,11 +84,10 @@ impl NestedReader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::segments::SEGMENT_MAX;
 
     /// Appends a newline and a lookahead.
     fn padded(line: &str) -> Vec<u8> {
-        format!("{line}\n{:SEGMENT_MAX$}", "").into_bytes()
+        format!("{line}\n{:32}", "").into_bytes()
     }
 
     /// An array that is too long to be read without an index.

@@ -7,7 +7,7 @@ use super::scan::block;
 use super::tape::narrow;
 
 /// Number of digits that are decoded at once.
-const GROUP: usize = 8;
+pub(crate) const GROUP: usize = 8;
 
 /// Maximum number of digits that always fit into a `u64`.
 const DIGITS_MAX: usize = 19;
@@ -39,6 +39,13 @@ pub(crate) fn varying_natural(text: &[u8], digits: Range<usize>) -> u64 {
         Some(values) => eight_digits(values),
         None => long_natural(text, digits),
     }
+}
+
+/// Decodes the digits in the first 1 to 8 bytes of a group, after `sign` bytes (0 or 1) with a minus. It has no branch.
+#[inline(always)]
+pub(crate) fn leading_magnitude(group: [u8; GROUP], sign: u8, length: usize) -> u64 {
+    let digits = u64::from_le_bytes(group) + u64::from(sign) * u64::from(b'0' - b'-');
+    eight_digits((digits & DIGIT_BITS[GROUP]) << (8 * (GROUP - length)))
 }
 
 #[inline(never)]
@@ -169,7 +176,7 @@ fn decimal(text: &[u8], range: Range<usize>) -> Option<f64> {
 /// The double that is nearest to `dividend / scale`, where `scale` is a power of ten.
 #[inline(always)]
 #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "see the comments")]
-fn quotient(dividend: u64, scale: u64) -> f64 {
+pub(crate) fn quotient(dividend: u64, scale: u64) -> f64 {
     const EXPONENT_BIAS: u32 = 1023;
 
     // Both are exact as doubles, so only the division rounds.

@@ -75,6 +75,14 @@ pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
     (non_digits(block) | 1 << WIDTH).trailing_zeros() as usize
 }
 
+/// The length of the integer at the start of a block: `sign` bytes (0 or 1), and digits without a leading zero.
+#[inline(always)]
+pub(crate) fn integer_len(block: &[u8; WIDTH], sign: u8) -> Option<usize> {
+    let length = (non_digits(block) & !Bits::from(sign) | 1 << WIDTH).trailing_zeros() as usize;
+    let first = usize::from(sign);
+    if matches!(block[first], b'1'..=b'9') { Some(length) } else { (length == first + 1).then_some(length) }
+}
+
 /// The tag and the length of a literal, or of a number without an exponent, that ends within a block.
 ///
 /// `ends_at` returns whether the token ends at an offset. `None` does not mean that the text is invalid.
@@ -96,11 +104,17 @@ pub(crate) fn short_scalar(block: &[u8; WIDTH], ends_at: impl Fn(usize) -> bool)
         .then_some((Tag::Scalar, length))
 }
 
+/// The number of bytes at the start of a block that a string can have without an escape.
+#[inline(always)]
+pub(crate) fn leading_plain(block: &[u8; WIDTH]) -> usize {
+    (specials(block) | 1 << WIDTH).trailing_zeros() as usize
+}
+
 /// The offset of the closing quote of a string whose inside begins at `start`. Sets `escapes` if it has a backslash.
 #[inline(always)]
 pub(crate) fn string_end(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    let length = (specials(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
+    let length = leading_plain(ahead.first_chunk()?);
     if ahead.get(length) == Some(&b'"') {
         return Some(start + length);
     }

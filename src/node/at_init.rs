@@ -6,11 +6,12 @@ use super::cluster::Cluster;
 use super::config::Config;
 use super::context::{Backlog, Context, Continuations};
 use super::dispatch::{dispatch, recover, settle};
-use super::handler::{Handler, Input};
+use super::handler::{Handler, Input, TakeOffer};
 use super::request::Request;
 use crate::assertions::fail_test;
 use crate::store::{BadRecord, Records};
 use crate::wire::error::RpcError;
+use crate::wire::one_pass::{Offer, Uptake};
 
 /// Creates a node's handler when `init` arrives, so its state can depend on the node's id and peers.
 ///
@@ -81,7 +82,21 @@ impl<H> Running<H> {
     }
 }
 
+/// Passes an offer of lines to the handler, once it exists.
+fn take_offer<H: Handler>(
+    at_init: &mut AtInit<H>,
+    offer: Offer<'_, '_>,
+    cx: &mut Context<'_, AtInit<H>>,
+) -> Uptake {
+    let (Some(running), Some(take)) = (&mut at_init.running, H::__TAKE_OFFER) else { return Uptake::NotNow };
+    let (handler, mut cx) = running.enter(cx);
+    take(handler, offer, &mut cx)
+}
+
 impl<H: Handler> Handler for AtInit<H> {
+    const __TAKE_OFFER: Option<TakeOffer<Self>> =
+        if H::__TAKE_OFFER.is_some() { Some(take_offer) } else { None };
+
     fn config() -> Config {
         H::config()
     }

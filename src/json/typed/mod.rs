@@ -2,7 +2,7 @@
 //!
 //! The deserializer reads a [tape](super::tape), and borrows from its text. If a key is repeated, only the last one is
 //! read. Integers that are out of range, and strings with half of a surrogate pair, are errors. The untyped readers follow
-//! the same rules.
+//! the same rules. `pass_body` and `pass_value` read a request without a tape, and give up at any doubt.
 //!
 //! [`Value`] and [`OwnedValue`](super::value::OwnedValue) read and write themselves byte for byte. This works only with
 //! this module's serializer and deserializer, which they recognize by the names of their types. With others, they pass
@@ -10,10 +10,13 @@
 
 mod error;
 mod exact;
+mod find_type;
 mod locate;
 mod mark;
 mod name;
 mod nan;
+mod pass_body;
+mod pass_value;
 mod probe;
 mod read;
 mod read_body;
@@ -36,6 +39,7 @@ use self::error::Error;
 use self::locate::{explain, superseded};
 use self::nan::read_with_nans;
 pub(crate) use self::nan::write_record;
+pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;

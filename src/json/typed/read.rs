@@ -249,7 +249,7 @@ fn too_many<I: Iterator>(all: I, unread: I) -> Error {
 }
 
 #[cold]
-fn visit_escaped<'de, V: Visitor<'de>>(string: &'de str, visitor: V) -> Result<V::Value, Error> {
+pub(super) fn visit_escaped<'de, V: Visitor<'de>>(string: &'de str, visitor: V) -> Result<V::Value, Error> {
     match unescape(string) {
         Some(Cow::Borrowed(string)) => visitor.visit_borrowed_str(string),
         Some(Cow::Owned(string)) => visitor.visit_string(string),

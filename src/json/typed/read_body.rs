@@ -56,7 +56,7 @@ impl<'de> BodyReader<'de, '_> {
     clippy::needless_bitwise_bool,
     reason = "the compiler evaluates only a loop with one name and no early exit"
 )]
-fn has_reserved(fields: &[&str]) -> bool {
+pub(super) fn has_reserved(fields: &[&str]) -> bool {
     let has = |name| fields.iter().fold(false, |has, &field| has | (field == name));
     has("type") || has("msg_id") || has("in_reply_to")
 }

@@ -1,0 +1,128 @@
+//! A handler that names the type of its requests.
+
+use serde_core::Deserialize;
+
+use super::config::Config;
+use super::context::Context;
+use super::dispatch::take_offer;
+use super::handler::{Handler, TakeOffer, unexpected_record};
+use super::request::Request;
+use crate::store::BadRecord;
+use crate::wire::error::RpcError;
+
+/// The behaviour of a node whose requests have one type. This is the recommended way to write a node, and the fastest.
+///
+/// The node reads each request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
+/// counters are those of a [`Handler`] that begins with [`request.parse()?`](Request::parse). Each `TypedHandler` is a
+/// `Handler`, so it runs wherever one does.
+///
+#[cfg_attr(feature = "serde", doc = "```")]
+#[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+/// use messenger::messages::counter::{Reply, Request as Body};
+/// use messenger::{Context, Request, RpcError, TypedHandler};
+///
+/// struct Counter(i64);
+///
+/// impl TypedHandler for Counter {
+///     type Body<'a> = Body;
+///
+///     fn on_request(&mut self, body: Body, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+///         match body {
+///             Body::Add { delta } => {
+///                 self.0 += delta;
+///                 cx.reply_with(request, &Reply::AddOk)
+///             }
+///             Body::Read => cx.reply_with(request, &Reply::ReadOk { value: self.0 }),
+///         }
+///     }
+/// }
+/// ```
+pub trait TypedHandler: Sized + 'static {
+    /// The requests of this node: usually an enum with one variant for each `type`. It can borrow from the line for `'a`.
+    ///
+    /// [`Body::parse`](crate::wire::Body::parse) describes the types. A request that does not fit gets error 12, and one of
+    /// an unknown `type` error 10.
+    ///
+    /// A handwritten `Deserialize` should have no side effects. It can run twice for a line, and also for a line that turns
+    /// out to be no request. A collection may get no hint of its size.
+    type Body<'a>: Deserialize<'a>;
+
+    /// Handles a request whose body is read: see [`Handler::on_request`].
+    ///
+    /// `request` has the sender, and is needed to respond. Its methods for single fields work too, but parse the line again.
+    ///
+    /// # Errors
+    /// The error is sent as the response.
+    fn on_request(
+        &mut self,
+        body: Self::Body<'_>,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError>;
+
+    /// The settings of this node: see [`Handler::config`].
+    fn config() -> Config {
+        Config::default()
+    }
+
+    /// Called once, after the node has sent `init_ok`: see [`Handler::on_init`].
+    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+        let _ = cx;
+    }
+
+    /// Called at the end of each turn in which other code of the handler has run: see [`Handler::on_turn_end`].
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        let _ = cx;
+    }
+
+    /// Called once before the process ends: see [`Handler::on_shutdown`].
+    fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
+        let _ = cx;
+    }
+
+    /// Whether the node may start with a copy of a data folder: see [`Handler::accepts_copied_data`].
+    fn accepts_copied_data(&self) -> bool {
+        false
+    }
+
+    /// Restores the state from a record that was [persisted](Context::persist): see [`Handler::recover`].
+    ///
+    /// # Errors
+    /// If the handler cannot read the record. The default refuses all records.
+    fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
+        Err(unexpected_record(record))
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<H: TypedHandler> Handler for H {
+    const __TAKE_OFFER: Option<TakeOffer<Self>> = Some(take_offer);
+
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        TypedHandler::on_request(self, request.parse()?, request, cx)
+    }
+
+    fn config() -> Config {
+        <H as TypedHandler>::config()
+    }
+
+    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+        TypedHandler::on_init(self, cx);
+    }
+
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        TypedHandler::on_turn_end(self, cx);
+    }
+
+    fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
+        TypedHandler::on_shutdown(self, cx);
+    }
+
+    fn accepts_copied_data(&self) -> bool {
+        TypedHandler::accepts_copied_data(self)
+    }
+
+    fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
+        TypedHandler::recover(self, record)
+    }
+}

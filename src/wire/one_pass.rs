@@ -1,0 +1,179 @@
+//! Reads a request in one pass, straight into the type of its body.
+//!
+//! At any doubt the line stays in its buffer, unchanged. The [reader](super::reader) then parses it whole, and learns its
+//! template. Templates come first, so later lines of this layout, such as responses, are not offered again.
+
+use std::borrow::Cow;
+use std::mem::ManuallyDrop;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use serde_core::Deserialize;
+
+use super::envelope::{Body, Envelope};
+use super::lines::Lines;
+use super::template::Templates;
+use crate::json::members::{LazyTape, Members};
+use crate::json::pass::Pass;
+use crate::json::text::Text;
+use crate::json::typed::BodyPass;
+use crate::json::value::Integer;
+
+/// The lines from one without a template on.
+#[derive(Debug)]
+#[cfg_attr(
+    feature = "internals",
+    expect(unreachable_pub, reason = "a hidden item of `Handler` has this type")
+)]
+pub struct Offer<'l, 'r> {
+    pub(super) lines: &'r mut Lines<'l>,
+    pub(super) templates: &'r mut Templates,
+}
+
+/// The result of an [`Offer`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(
+    feature = "internals",
+    expect(unreachable_pub, reason = "a hidden item of `Handler` has this type")
+)]
+pub enum Uptake {
+    /// At least one line is taken.
+    Taken,
+    /// The same, and the receiver can take no further line.
+    Full,
+    /// The next line needs another reader, and so do all lines of its layout.
+    Refused,
+    /// The next line needs another reader, but a later line of its layout may not.
+    NotNow,
+}
+
+impl<'l> Offer<'l, '_> {
+    /// Passes requests whose bodies are a `T` to `take`, as long as it returns [`Uptake::Taken`]. If there are templates,
+    /// this ends after one line, because they come first.
+    #[inline(always)]
+    pub(crate) fn take<T: Deserialize<'l>>(self, mut take: impl FnMut(T, &Envelope<'_>) -> Uptake) -> Uptake {
+        let Self { lines, templates } = self;
+        let Some((bytes, text)) = lines.ahead() else { return Uptake::NotNow };
+        let end = if templates.known.is_empty() { text.len() } else { 0 };
+        let (nested, tape) = templates.memory();
+        let Some(pass) = Pass::new(bytes, text, nested, tape) else { return Uptake::NotNow };
+
+        let mut body = BodyPass::new(pass);
+        loop {
+            let uptake = take_line(&mut body, lines, &mut take).unwrap_or(Uptake::Refused);
+            if uptake != Uptake::Taken || body.pass.at() >= end {
+                return uptake;
+            }
+        }
+    }
+}
+
+/// Reads a line with its newline, and passes it to `take`. Returns `None` at any doubt.
+#[inline(always)]
+fn take_line<'l, T: Deserialize<'l>>(
+    body: &mut BodyPass<'l, '_>,
+    lines: &mut Lines<'l>,
+    take: &mut impl FnMut(T, &Envelope<'_>) -> Uptake,
+) -> Option<Uptake> {
+    let start = body.pass.at();
+    body.pass.start_line();
+    let mut head = Head::default();
+    if head.read_usual(&mut body.pass).is_none() {
+        body.pass.move_to(start);
+        head.read_before_body(&mut body.pass)?;
+    }
+    body.open()?;
+    // The other reader repeats a panic of `T`, if the line is a request at all.
+    let Ok(Ok(value)) = catch_unwind(AssertUnwindSafe(|| T::deserialize(&mut *body))) else { return None };
+    let kind = body.close()?;
+    let range = body.start - start..body.pass.at() - start;
+    if body.pass.token("}\n").is_none() {
+        head.read_after_body(&mut body.pass)?;
+    }
+
+    let all = body.pass.text();
+    let text = Text { line: all.get(start..body.pass.at() - 1)?, ..all };
+    if !lines.allows(text.line.len()) {
+        return Some(Uptake::NotNow);
+    }
+
+    let tape = LazyTape::new(text, range);
+    // It owns nothing, but the compiler would test each `Cow`.
+    let envelope = ManuallyDrop::new(Envelope {
+        src: Cow::Borrowed(head.src?),
+        dest: Cow::Borrowed(head.dest?),
+        body: Body::new(Cow::Borrowed(kind), body.msg_id.map(Integer::new), None, text, Members::Lazy(&tape)),
+        is_bare: !head.has_id,
+    });
+    let uptake = take(value, &envelope);
+    if matches!(uptake, Uptake::Taken | Uptake::Full) {
+        lines.advance(text.line.len());
+    }
+    Some(uptake)
+}
+
+/// The members of an envelope other than `body`.
+#[derive(Default)]
+struct Head<'l> {
+    src: Option<&'l str>,
+    dest: Option<&'l str>,
+    has_id: bool,
+}
+
+impl<'l> Head<'l> {
+    /// Steps to the value of `body`, if the keys have Maelstrom's order.
+    #[inline(always)]
+    fn read_usual(&mut self, pass: &mut Pass<'l, '_>) -> Option<()> {
+        self.has_id = pass.separator(r#"{"id":"#).is_some();
+        if self.has_id {
+            pass.digits()?;
+            next_key(pass, r#","src":"#, r#", "src": "#)?;
+        } else {
+            pass.separator(r#"{"src":"#)?;
+        }
+        self.src = Some(pass.plain()?);
+        next_key(pass, r#","dest":"#, r#", "dest": "#)?;
+        self.dest = Some(pass.plain()?);
+        next_key(pass, r#","body":"#, r#", "body": "#)
+    }
+
+    /// Steps to the value of `body`.
+    #[inline(never)]
+    fn read_before_body(&mut self, pass: &mut Pass<'l, '_>) -> Option<()> {
+        pass.token("{")?;
+        while pass.separator(r#""body":"#).is_none() {
+            self.read_member(pass)?;
+            pass.separator(",")?;
+        }
+        Some(())
+    }
+
+    /// Steps from the end of the body over the newline.
+    #[inline(never)]
+    fn read_after_body(&mut self, pass: &mut Pass<'l, '_>) -> Option<()> {
+        while pass.token("}\n").is_none() {
+            pass.separator(",")?;
+            self.read_member(pass)?;
+        }
+        Some(())
+    }
+
+    /// Of repeated keys, the last one counts.
+    fn read_member(&mut self, pass: &mut Pass<'l, '_>) -> Option<()> {
+        match pass.key()? {
+            b"src" => self.src = Some(pass.plain()?),
+            b"dest" => self.dest = Some(pass.plain()?),
+            b"id" => {
+                pass.digits()?;
+                self.has_id = true;
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+/// Steps over a comma, a key and a colon, in either spelling.
+#[inline(always)]
+fn next_key(pass: &mut Pass<'_, '_>, compact: &str, with_spaces: &str) -> Option<()> {
+    pass.token(compact).or_else(|| pass.token(with_spaces))
+}
