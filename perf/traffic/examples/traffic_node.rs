@@ -1,5 +1,6 @@
-//! `traffic_node [--no-templates] [--untimed] KIND` runs the handler for a kind of traffic in a node of this crate.
+//! `traffic_node [--parse] [--no-templates] [--untimed] KIND` runs the handler for a kind of traffic in a node of this crate.
 //!
+//! It is a `TypedHandler`, or with `--parse` a `Handler` that calls `request.parse()`.
 //! With `--untimed`, a slow node does the same work as a fast one: it makes no periodic report of its metrics.
 
 use std::env;
@@ -7,6 +8,7 @@ use std::error::Error;
 
 use messenger::boundary::dedup::DedupConfig;
 use messenger::{Duration, Options, run_with};
+use traffic::handlers::Typed;
 use traffic::input::{Extra, Handler, Kind};
 use traffic::state::State;
 use traffic::store::{Store, Untagged};
@@ -16,9 +18,9 @@ const RARE_FAULTS: &str = "drop=1e-12,duplicate=1e-12";
 
 fn main() -> Result<(), Box<dyn Error>> {
     let kind = Kind::named(&env::args().skip(1).last().unwrap_or_default())?;
-    let templates = env::args().all(|argument| argument != "--no-templates");
+    let templates = !has_flag("--no-templates");
     let mut options = Options { log_level: None, templates, ..Options::default() };
-    if env::args().any(|argument| argument == "--untimed") {
+    if has_flag("--untimed") {
         options.stats_interval = Duration::MAX;
     }
 
@@ -32,10 +34,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         None => {}
     }
 
-    match kind.handler {
-        Handler::Exercises => run_with(state, config, &options)?,
-        Handler::Store => run_with(Store::default(), config, &options)?,
-        Handler::Untagged => run_with(Untagged, config, &options)?,
+    match (kind.handler, has_flag("--parse")) {
+        (Handler::Exercises, false) => run_with(Typed(state), config, &options)?,
+        (Handler::Store, false) => run_with(Typed(Store::default()), config, &options)?,
+        (Handler::Untagged, false) => run_with(Typed(Untagged), config, &options)?,
+        (Handler::Exercises, true) => run_with(state, config, &options)?,
+        (Handler::Store, true) => run_with(Store::default(), config, &options)?,
+        (Handler::Untagged, true) => run_with(Untagged, config, &options)?,
     }
     Ok(())
+}
+
+fn has_flag(flag: &str) -> bool {
+    env::args().any(|argument| argument == flag)
 }

@@ -4,6 +4,8 @@ use std::fmt::Write as _;
 
 use fastrand::Rng;
 
+use crate::forms::Form;
+
 /// The first line of all inputs.
 pub const INIT: &str =
     r#"{"src":"c0","dest":"n1","body":{"type":"init","node_id":"n1","node_ids":["n1"],"msg_id":1}}"#;
@@ -85,6 +87,10 @@ impl Kind {
             calling("calls-100", 2000, "fetch", PENDING),
             calling("calls-100-async", 2000, "fetch_async", PENDING),
         ]);
+        kinds.extend(IN_FORMS.iter().map(|&(name, generate, form)| Self {
+            lines: Box::new(move |count| form.rewrite(&lines(generate, count))),
+            ..drawn(name, Handler::Exercises, 2000, generate)
+        }));
         kinds
     }
 
@@ -140,7 +146,7 @@ const EXERCISES: &[(&str, Generate)] = &[
     ("echo", echo),
     ("echo-escapes", |_| body("echo", [("echo", r#""a \"quote\",\na caf\u00e9 and a tab\t""#.to_owned())])),
     ("cas", |rng| body("cas", [("key", number(rng, 100)), ("from", number(rng, 5)), ("to", number(rng, 5))])),
-    ("txn", |rng| body("txn", [("txn", array(rng.usize(1..5), || micro_operation(rng)))])),
+    ("txn", txn),
     ("poll", |rng| body("poll", [("offsets", offsets(rng))])),
     ("poll-hash-map", |rng| body("poll_hash_map", [("offsets", offsets(rng))])),
     ("commit", |rng| body("commit_offsets", [("offsets", offsets(rng))])),
@@ -168,6 +174,19 @@ const EXERCISES: &[(&str, Generate)] = &[
     ("call", |rng| body("fetch", [("key", number(rng, 100))])),
     ("call-async", |rng| body("fetch_async", [("key", number(rng, 100))])),
     ("mixed", |rng| EXERCISES[rng.usize(..EXERCISES.len() - 1)].1(rng)),
+];
+
+/// Three of these kinds, as other programs write them.
+const IN_FORMS: &[(&str, Generate, Form)] = &[
+    ("echo-maelstrom", echo, Form::Maelstrom),
+    ("echo-go", echo, Form::Go),
+    ("echo-python", echo, Form::Python),
+    ("txn-maelstrom", txn, Form::Maelstrom),
+    ("txn-go", txn, Form::Go),
+    ("txn-python", txn, Form::Python),
+    ("append-20-maelstrom", |rng| append_entries(rng, 20), Form::Maelstrom),
+    ("append-20-go", |rng| append_entries(rng, 20), Form::Go),
+    ("append-20-python", |rng| append_entries(rng, 20), Form::Python),
 ];
 
 /// Returns `count` requests of five clients. The reply to a call follows its request.
@@ -264,6 +283,10 @@ fn object(members: impl Iterator<Item = (String, String)>) -> String {
 
 fn echo(rng: &mut Rng) -> Vec<String> {
     body("echo", [("echo", format!(r#""Please echo {}""#, number(rng, 128)))])
+}
+
+fn txn(rng: &mut Rng) -> Vec<String> {
+    body("txn", [("txn", array(rng.usize(1..5), || micro_operation(rng)))])
 }
 
 fn micro_operation(rng: &mut Rng) -> String {

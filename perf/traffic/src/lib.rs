@@ -1,5 +1,7 @@
 //! Messages of many kinds and handlers for them, for benches, instruction counts and flamegraphs.
 
+mod forms;
+pub mod handlers;
 pub mod input;
 #[allow(missing_docs, reason = "the names are those in the messages")]
 pub mod messages;

@@ -1,11 +1,13 @@
 //! The handler for the exercises. Its state never changes, so all requests of a kind cost the same.
 
+use std::borrow::BorrowMut;
 use std::collections::{HashMap, HashSet};
 use std::hint::black_box;
 
 use messenger::kv::{Kv, Lin};
-use messenger::{Answer, Config, Context, Duration, Handler, Policy, RpcError};
+use messenger::{Answer, Config, Context, Duration, Policy, RpcError};
 
+use crate::handlers::Behaviour;
 use crate::messages::{Offsets, Request, Response, Unseeded};
 
 /// Long enough for a node under valgrind.
@@ -85,19 +87,23 @@ impl State {
     }
 }
 
-impl Handler for State {
-    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+impl Behaviour for State {
+    type Body<'a> = Request<'a>;
+
+    fn start<H>(&self, cx: &mut Context<'_, H>) {
         if self.has_timer {
             cx.every(TIMEOUT, |_, _| {});
         }
     }
 
-    fn on_request(
+    #[inline(always)]
+    fn handle<H: BorrowMut<Self> + 'static>(
         &mut self,
+        body: Request<'_>,
         request: &messenger::Request<'_>,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context<'_, H>,
     ) -> Result<(), RpcError> {
-        match request.parse()? {
+        match body {
             Request::Fetch { key } => {
                 let deferred = cx.defer(request);
                 let call = cx.call("lin-kv", "read").field("key", key).policy(Policy::once(TIMEOUT));

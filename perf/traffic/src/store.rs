@@ -1,12 +1,14 @@
 //! Messages and handlers for work that the exercises lack: many fields, long messages, timers and an `untagged` enum.
 
+use std::borrow::BorrowMut;
 use std::collections::HashMap;
 use std::hint::black_box;
 
 use messenger::node::TimerId;
-use messenger::{Context, Handler, RpcError};
+use messenger::{Context, RpcError};
 use serde::{Deserialize, Serialize};
 
+use crate::handlers::Behaviour;
 use crate::messages::Entry;
 use crate::state::TIMEOUT;
 
@@ -56,18 +58,22 @@ pub struct Store {
     leases: HashMap<u64, TimerId>,
 }
 
-impl Handler for Store {
-    fn on_request(
+impl Behaviour for Store {
+    type Body<'a> = Request;
+
+    #[inline(always)]
+    fn handle<H: BorrowMut<Self> + 'static>(
         &mut self,
+        body: Request,
         request: &messenger::Request<'_>,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context<'_, H>,
     ) -> Result<(), RpcError> {
-        let result = match request.parse()? {
+        let result = match body {
             Request::Query(query) => black_box(&query).key,
             Request::Rows { rows } => black_box(&rows).len() as u64,
             Request::Lease { key } => {
-                let timer = cx.after(TIMEOUT, move |store: &mut Self, _| {
-                    store.leases.remove(&key);
+                let timer = cx.after(TIMEOUT, move |handler: &mut H, _| {
+                    handler.borrow_mut().leases.remove(&key);
                 });
                 self.leases.insert(key, timer).map_or(0, |_| 1)
             }
@@ -115,13 +121,17 @@ impl AnyRequest {
 /// Handles [`AnyRequest`].
 pub struct Untagged;
 
-impl Handler for Untagged {
-    fn on_request(
+impl Behaviour for Untagged {
+    type Body<'a> = AnyRequest;
+
+    #[inline(always)]
+    fn handle<H: BorrowMut<Self> + 'static>(
         &mut self,
+        body: AnyRequest,
         request: &messenger::Request<'_>,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context<'_, H>,
     ) -> Result<(), RpcError> {
-        let result = request.parse::<AnyRequest>()?.result();
+        let result = body.result();
         cx.reply_with(request, &Response::StoreOk { result })
     }
 }
