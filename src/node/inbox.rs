@@ -17,19 +17,31 @@ pub(super) struct Inbox<C> {
 }
 
 impl<C> Inbox<C> {
+    #[inline(always)]
     pub(super) fn len(&self) -> usize {
-        self.queue.as_ref().map_or(0, |queue| lock(queue).len())
+        self.queue.as_deref().map_or(0, locked_len)
     }
 
     /// Whether a [`Remote`](super::Remote) exists, or has queued a command.
+    #[inline(always)]
     pub(super) fn has_remote(&self) -> bool {
-        self.was_used || self.queue.as_ref().is_some_and(|queue| Arc::weak_count(queue) > 0) || self.len() > 0
+        self.was_used || self.queue.as_ref().is_some_and(is_in_use)
     }
 
     pub(super) fn take(&mut self) -> Option<C> {
         self.was_used = true;
         lock(self.queue.as_ref()?).pop_front()
     }
+}
+
+#[inline(never)]
+fn locked_len<C>(queue: &Queue<C>) -> usize {
+    lock(queue).len()
+}
+
+#[inline(never)]
+fn is_in_use<C>(queue: &Arc<Queue<C>>) -> bool {
+    Arc::weak_count(queue) > 0 || locked_len(queue) > 0
 }
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -174,6 +174,7 @@ impl<C> Tasks<C> {
     }
 
     /// Whether a task can continue or there are commands.
+    #[inline(always)]
     pub(super) fn is_ready(&self) -> bool {
         self.woken.is_any.load(Ordering::Relaxed)
             || !self.round.is_empty()

@@ -115,6 +115,7 @@ pub(super) fn open_again(fd: BorrowedFd<'_>, access: OFlags) -> Option<OwnedFd> 
 }
 
 impl AsFd for Descriptor {
+    #[inline]
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.private.as_ref().map_or(self.shared, AsFd::as_fd)
     }

@@ -36,6 +36,7 @@ impl OutBuffer {
     }
 
     /// The bytes that wait to be written.
+    #[inline]
     pub fn waiting(&self) -> &[u8] {
         &self.bytes[self.written..self.ended]
     }
