@@ -162,6 +162,41 @@ mod typed {
         assert_eq!(node.counters().errors, 0);
     }
 
+    struct Echo;
+
+    impl messenger::TypedHandler for Echo {
+        type Body<'a> = echo::Request<'a>;
+
+        fn on_request(
+            &mut self,
+            echo::Request::Echo { echo }: echo::Request<'_>,
+            request: &messenger::Request<'_>,
+            cx: &mut messenger::Context<'_, Self>,
+        ) -> Result<(), messenger::RpcError> {
+            cx.reply_with(request, &echo::Reply::EchoOk { echo })
+        }
+    }
+
+    #[test]
+    fn an_echo_in_one_pass_allocates_nothing() {
+        let line =
+            |body: &str| format!("{{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{{{body},\"msg_id\":1}}}}\n");
+        let mut node = Node::new(Echo, Config::default());
+        node.handle_bytes(
+            Instant::START,
+            line(r#""type":"init","node_id":"n1","node_ids":["n1"]"#).as_bytes(),
+        );
+        let lines =
+            (line(r#""echo":"a\n","type":"echo""#) + &line(r#""type":"echo","echo":[{}]"#)).repeat(100);
+        // In the first round the buffers grow.
+        node.handle_bytes(Instant::START, lines.as_bytes());
+
+        let before = ALLOCATIONS.get();
+        node.handle_bytes(Instant::START, lines.as_bytes());
+        assert_eq!(ALLOCATIONS.get() - before, 0);
+        assert_eq!((node.counters().sent, node.counters().errors), (401, 0));
+    }
+
     #[test]
     fn a_typed_echo_allocates_nothing() {
         let handler = handler_fn(|request, cx| {

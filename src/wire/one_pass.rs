@@ -20,10 +20,6 @@ use crate::json::value::Integer;
 
 /// The lines from one without a template on.
 #[derive(Debug)]
-#[cfg_attr(
-    feature = "internals",
-    expect(unreachable_pub, reason = "a hidden item of `Handler` has this type")
-)]
 pub struct Offer<'l, 'r> {
     pub(super) lines: &'r mut Lines<'l>,
     pub(super) templates: &'r mut Templates,
@@ -31,10 +27,6 @@ pub struct Offer<'l, 'r> {
 
 /// The result of an [`Offer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(
-    feature = "internals",
-    expect(unreachable_pub, reason = "a hidden item of `Handler` has this type")
-)]
 pub enum Uptake {
     /// At least one line is taken.
     Taken,
@@ -47,10 +39,13 @@ pub enum Uptake {
 }
 
 impl<'l> Offer<'l, '_> {
-    /// Passes requests whose bodies are a `T` to `take`, as long as it returns [`Uptake::Taken`]. If there are templates,
+    /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`Uptake::Taken`]. If there are templates,
     /// this ends after one line, because they come first.
     #[inline(always)]
-    pub(crate) fn take<T: Deserialize<'l>>(self, mut take: impl FnMut(T, &Envelope<'_>) -> Uptake) -> Uptake {
+    pub(crate) fn take<T: Deserialize<'l>>(
+        self,
+        mut handle: impl FnMut(T, &Envelope<'_>) -> Uptake,
+    ) -> Uptake {
         let Self { lines, templates } = self;
         let Some((bytes, text)) = lines.ahead() else { return Uptake::NotNow };
         let end = if templates.known.is_empty() { text.len() } else { 0 };
@@ -59,7 +54,7 @@ impl<'l> Offer<'l, '_> {
 
         let mut body = BodyPass::new(pass);
         loop {
-            let uptake = take_line(&mut body, lines, &mut take).unwrap_or(Uptake::Refused);
+            let uptake = take_line(&mut body, lines, &mut handle).unwrap_or(Uptake::Refused);
             if uptake != Uptake::Taken || body.pass.at() >= end {
                 return uptake;
             }
@@ -67,12 +62,12 @@ impl<'l> Offer<'l, '_> {
     }
 }
 
-/// Reads a line with its newline, and passes it to `take`. Returns `None` at any doubt.
+/// Reads a line with its newline, and passes it to `handle`. Returns `None` at any doubt.
 #[inline(always)]
 fn take_line<'l, T: Deserialize<'l>>(
     body: &mut BodyPass<'l, '_>,
     lines: &mut Lines<'l>,
-    take: &mut impl FnMut(T, &Envelope<'_>) -> Uptake,
+    handle: &mut impl FnMut(T, &Envelope<'_>) -> Uptake,
 ) -> Option<Uptake> {
     let start = body.pass.at();
     body.pass.start_line();
@@ -104,7 +99,7 @@ fn take_line<'l, T: Deserialize<'l>>(
         body: Body::new(Cow::Borrowed(kind), body.msg_id.map(Integer::new), None, text, Members::Lazy(&tape)),
         is_bare: !head.has_id,
     });
-    let uptake = take(value, &envelope);
+    let uptake = handle(value, &envelope);
     if matches!(uptake, Uptake::Taken | Uptake::Full) {
         lines.advance(text.line.len());
     }

@@ -24,4 +24,5 @@ mod state;
 mod tasks;
 mod test_cluster;
 mod threads;
+mod typed_handler;
 mod waiting;

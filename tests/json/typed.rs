@@ -140,6 +140,26 @@ fn answer<H: Handler>(handler: H, members: &str) -> String {
 }
 
 #[test]
+fn long_arrays_of_integers_are_written_as_by_serde_json() {
+    let mut rng = fastrand::Rng::with_seed(1);
+    for length in [15, 16, 17, 100, 1000] {
+        for bits in [8, 20, 27, 63] {
+            let draw = |_| rng.i64(-1..i64::MAX >> (63 - bits)) >> rng.u8(..bits);
+            let edges = [0, 999, 1000, 9_999_999, 10_000_000];
+            let numbers: Vec<i64> = edges.into_iter().chain((5..length).map(draw)).collect();
+            let expected = format!(r#""numbers":{},"#, serde_json::json!(numbers));
+            let read = messenger::handler_fn(move |request, cx| {
+                cx.reply(request, "ok").field("numbers", &numbers).send()
+            });
+            let mut node = crate::driven::n1(read, messenger::Config::default());
+            node.receive("c1", &serde_json::json!({"type": "read", "msg_id": 2}));
+            let line = node.lines();
+            assert!(line.contains(&expected), "{line}");
+        }
+    }
+}
+
+#[test]
 fn a_protocol_is_an_enum() {
     for (request, response) in [
         (

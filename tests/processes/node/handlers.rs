@@ -10,6 +10,9 @@ use crate::support::{
     INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
 };
 
+/// The workbench sets this variable.
+const TESTED: (&str, &str) = ("MESSENGER_NODE_PROCESS", "1");
+
 fn request(fields: &str) -> String {
     format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":2,"type":{fields}}}}}"#)
 }
@@ -52,7 +55,7 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
     assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
 }
 
-/// Waits until the next signal counts as a second one: no thread of the node has run for longer than the 250 ms of the rule.
+/// Waits until the next signal counts as a second one: the node has not run for longer than the 250 ms of the rule.
 #[cfg(target_os = "linux")]
 fn wait_until_the_signal_is_old(node: &Node) {
     let threads = || -> Vec<String> {
@@ -95,8 +98,7 @@ fn a_second_signal_kills_a_node_whose_handler_loops() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
-    // The workbench sets this variable.
-    for variable in [None, Some(("MESSENGER_NODE_PROCESS", "1"))] {
+    for variable in [None, Some(TESTED)] {
         let mut node = start(example("misbehaving").envs(variable));
         node.request(&request(r#""loop_at_shutdown""#));
         kill(node.child.id(), "TERM");
@@ -110,14 +112,24 @@ fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
 /// The node sends itself the signals. A busy machine can stop it between them, so one of five runs may fail.
 #[test]
 fn two_signals_in_quick_succession_count_as_one() {
-    for second in ["handler", "shutdown", "exit"] {
+    let cases =
+        [None, Some(TESTED)].map(|variable| ["handler", "shutdown", "exit"].map(|second| (variable, second)));
+    for &(variable, second) in cases.as_flattened() {
         let ends_normally = |_: &u8| {
-            let mut node = start(&mut example("misbehaving"));
+            let mut node = start(example("misbehaving").envs(variable));
             node.send(&request(&format!(r#""signal_twice","second":"{second}""#)));
             node.child.wait().unwrap().success()
         };
-        assert!((0..5).filter(ends_normally).count() >= 4, "{second}");
+        assert!((0..5).filter(ends_normally).count() >= 4, "{second} {variable:?}");
     }
+}
+
+/// With a second thread, `malloc` takes locks.
+#[cfg(target_os = "linux")]
+#[test]
+fn an_echo_node_has_one_thread() {
+    let node = start(&mut example("typed_echo"));
+    assert_eq!(std::fs::read_dir(format!("/proc/{}/task", node.child.id())).unwrap().count(), 1);
 }
 
 #[test]

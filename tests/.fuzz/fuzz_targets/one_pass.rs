@@ -1,0 +1,12 @@
+//! Compares the two readers of typed requests. The input is a body, and also a stream of lines.
+#![no_main]
+
+#[path = "../one_pass_oracle.rs"]
+mod oracle;
+
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|input: &[u8]| {
+    oracle::check(&[br#"{"src":"c1","dest":"n1","body":"#, input, b"}\n"].concat());
+    oracle::compare::<oracle::Enum<'_>>(&[input, b"\n"].concat());
+});
