@@ -1,4 +1,5 @@
-//! A node handles each kind of traffic in `perf/traffic`, without pipes: with templates, and with simd-json alone.
+//! A node handles each kind of traffic in `perf/traffic`, without pipes: in one pass, with templates, and with
+//! simd-json alone.
 //!
 //! `cargo bench -p benches --bench traffic`. `perf/traffic/run` compares the same kinds with other libraries.
 
@@ -6,6 +7,7 @@ use criterion::{BatchSize, Bencher, BenchmarkId, Criterion, Throughput, criterio
 use messenger::Instant;
 use messenger::node::Node;
 use messenger::wire::lines::READ_SIZE;
+use traffic::handlers::Typed;
 use traffic::input::{Handler, INIT, Kind};
 use traffic::state::State;
 use traffic::store::{Store, Untagged};
@@ -18,6 +20,11 @@ fn handle_traffic(criterion: &mut Criterion) {
         let requests = 2 * kind.requests;
         let input = kind.lines(requests);
         group.throughput(Throughput::Elements(requests as u64));
+        group.bench_function(BenchmarkId::new(kind.name, "one pass"), |bencher| match kind.handler {
+            Handler::Exercises => measure(bencher, || Typed(State::default()), true, &input),
+            Handler::Store => measure(bencher, || Typed(Store::default()), true, &input),
+            Handler::Untagged => measure(bencher, || Typed(Untagged), true, &input),
+        });
         for (name, has_templates) in [("templates", true), ("simd-json", false)] {
             group.bench_function(BenchmarkId::new(kind.name, name), |bencher| match kind.handler {
                 Handler::Exercises => measure(bencher, State::default, has_templates, &input),
