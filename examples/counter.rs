@@ -4,13 +4,20 @@
 
 use messenger::kv::{Kv, Lin};
 use messenger::messages::counter;
-use messenger::{Answer, Context, Handler, Request, RpcError};
+use messenger::{Answer, Context, Request, RpcError, TypedHandler};
 
 struct Counter;
 
-impl Handler for Counter {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.parse()? {
+impl TypedHandler for Counter {
+    type Body<'a> = counter::Request;
+
+    fn on_request(
+        &mut self,
+        body: counter::Request,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
             counter::Request::Add { delta } => cx.wait(request, async move |node| {
                 Kv::<Lin, _>::new(&node).update("sum", 0, |sum: &i64| sum + delta).await?;
                 Ok(Answer::with(&counter::Reply::AddOk))

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use messenger::messages::lin_kv::Reply;
 use messenger::node::Task;
 use messenger::store::{BadRecord, parse_record};
-use messenger::{Answer, Context, Duration, ErrorCode, Handle, Handler, Request, RpcError};
+use messenger::{Answer, Context, Duration, ErrorCode, Handle, Request, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Deserialize, Serialize)]
@@ -56,15 +56,22 @@ struct Replica {
     voting: BTreeSet<u64>,
 }
 
-impl Handler for Replica {
+impl TypedHandler for Replica {
+    type Body<'a> = Message;
+
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         for write in self.prepared.clone().into_values() {
             self.start_inquiry(write, cx).expect("few writes are prepared");
         }
     }
 
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.parse()? {
+    fn on_request(
+        &mut self,
+        body: Message,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
             Message::Read { key } => cx.wait(request, |node| read(node, key)),
             Message::Write { key, value } => cx.wait(request, |node| write(node, key, None, value)),
             Message::Cas { key, from, to } => cx.wait(request, |node| write(node, key, Some(from), to)),

@@ -3,14 +3,21 @@
 use std::collections::HashMap;
 
 use messenger::messages::txn::{Access, Register, Reply, Request as Body};
-use messenger::{Context, Handler, Request, RpcError};
+use messenger::{Context, Request, RpcError, TypedHandler};
 
 #[derive(Default)]
 struct Registers(HashMap<u64, i64>);
 
-impl Handler for Registers {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        let Body::Txn { mut txn } = request.parse::<Body<Register>>()?;
+impl TypedHandler for Registers {
+    type Body<'a> = Body<Register>;
+
+    fn on_request(
+        &mut self,
+        body: Body<Register>,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        let Body::Txn { mut txn } = body;
         for (access, key, value) in &mut txn {
             match (*access, *value) {
                 (Access::Write, Some(new)) => drop(self.0.insert(*key, new)),

@@ -1,5 +1,5 @@
 //! Messenger is a single-threaded mio reactor for [Maelstrom](https://github.com/jepsen-io/maelstrom) nodes, made for
-//! throughput. Implement [`Handler`] and [`run`] it.
+//! throughput. Implement [`TypedHandler`] and [`run`] it.
 //!
 //! # Write a node
 //!
@@ -18,14 +18,14 @@
 //! }
 //! ```
 //!
-//! [`handler_fn`] suits only a node of a few lines. Any other node implements [`Handler`]; `self` is the state. For the
-//! messages, use the types in [`messages`], or write enums with one variant for each message type.
+//! [`handler_fn`] suits only a node of a few lines. Any other node implements [`TypedHandler`]; `self` is the state. For
+//! the messages, use the types in [`messages`], or write enums with one variant for each message type.
 //!
 #![cfg_attr(feature = "serde", doc = "```")]
 #![cfg_attr(not(feature = "serde"), doc = "```ignore")]
 //! use std::collections::HashMap;
 //!
-//! use messenger::{Context, ErrorCode, Handler, Request, RpcError};
+//! use messenger::{Context, ErrorCode, Request, RpcError, TypedHandler};
 //! use serde::{Deserialize, Serialize};
 //!
 //! #[derive(Deserialize)]
@@ -47,9 +47,11 @@
 //!     values: HashMap<String, i64>,
 //! }
 //!
-//! impl Handler for Store {
-//!     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-//!         let response = match request.parse()? {
+//! impl TypedHandler for Store {
+//!     type Body<'a> = StoreRequest<'a>;
+//!
+//!     fn on_request(&mut self, body: StoreRequest<'_>, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+//!         let response = match body {
 //!             StoreRequest::Write { key, value } => {
 //!                 self.values.insert(key.to_owned(), value);
 //!                 StoreResponse::WriteOk
@@ -65,13 +67,13 @@
 //! ```
 //!
 //! A missing field or a wrong type is answered with error 12 (`body.key: expected a string, found 7`), an unknown message
-//! type with error 10.
+//! type with error 10. A node that reads its requests itself, by field or as several types, implements [`Handler`].
 //!
 //! # Calls and timers
 //!
 //! | task | recommended way |
 //! | --- | --- |
-//! | read a request, and respond | [`Request::parse`], [`Context::reply_with`] |
+//! | read a request, and respond | [`TypedHandler::Body`], [`Context::reply_with`] |
 //! | send to one node, or to all | [`Context::message_with`], [`Context::broadcast_with`] |
 //! | respond later | async code in [`Context::wait`], which returns [`Answer::with`] |
 //! | start async code without a request | [`Context::spawn`]; [`Context::start_task`] only to cancel or await it |
@@ -84,8 +86,8 @@
 //! | get the ids of this node and the others | [`Context::id`], [`Context::peers`]; [`Handle::cluster`] in async code |
 //! | retry | a [`Policy`] |
 //! | create the state with the node's id and peers | [`at_init`] |
-//! | survive a kill | [`Context::persist_with`] and [`Handler::recover`] |
-//! | batch the work of many requests | [`Handler::on_turn_end`] |
+//! | survive a kill | [`Context::persist_with`] and [`TypedHandler::recover`] |
+//! | batch the work of many requests | [`TypedHandler::on_turn_end`] |
 //! | run something from another thread | [`Context::remote`] |
 //! | use Maelstrom's services | [`kv`] |
 //! | respond with another library's error | [`OrCode`]; `?` for a `Box<dyn Error>` |

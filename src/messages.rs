@@ -1,5 +1,5 @@
 //! Maelstrom's messages as types. Each workload has a module with its `Request`, which
-//! [`Request::parse`](crate::Request::parse) returns, and its `Reply`, which
+//! is the [body](crate::TypedHandler::Body) of a handler, and its `Reply`, which
 //! [`Context::reply_with`](crate::Context::reply_with) sends.
 //!
 //! `messenger help WORKLOAD` prints the same messages as a table. For messages between your nodes write an enum of your

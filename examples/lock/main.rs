@@ -5,7 +5,7 @@ mod workload;
 use std::process::ExitCode;
 
 use messenger::cli::NodeProgram;
-use messenger::{Context, ErrorCode, Handler, Request, RpcError};
+use messenger::{Context, ErrorCode, Request, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 #[derive(Deserialize)]
@@ -27,9 +27,16 @@ struct SeparateLock {
     is_held: bool,
 }
 
-impl Handler for SeparateLock {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.parse()? {
+impl TypedHandler for SeparateLock {
+    type Body<'a> = LockRequest;
+
+    fn on_request(
+        &mut self,
+        body: LockRequest,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
             LockRequest::Acquire if self.is_held => {
                 Err(RpcError::new(ErrorCode::TEMPORARILY_UNAVAILABLE, "a client holds the lock"))
             }

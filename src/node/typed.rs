@@ -22,7 +22,9 @@ use crate::store::check_readable;
 use crate::wire::error::{ErrorCode, RpcError};
 
 impl Request<'_> {
-    /// Reads the request as a Rust type, which can borrow from it: see the [example](crate#write-a-node).
+    /// Reads the request as a Rust type, which can borrow from it.
+    ///
+    /// If all requests have one type, a [`TypedHandler`](crate::TypedHandler) reads them faster.
     ///
     /// [`Body::parse`] describes the types. This method returns the error to respond with.
     ///

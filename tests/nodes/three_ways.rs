@@ -1,6 +1,6 @@
 //! The three ways to call another node.
 
-use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
+use messenger::{Answer, Context, Duration, Policy, Request, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 #[derive(Deserialize, Serialize)]
@@ -25,9 +25,16 @@ struct ThreeWays {
     answered: u64,
 }
 
-impl Handler for ThreeWays {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.parse()? {
+impl TypedHandler for ThreeWays {
+    type Body<'a> = Message;
+
+    fn on_request(
+        &mut self,
+        body: Message,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
             // Straight code that waits. The node handles other messages meanwhile. Its result is the response.
             Message::Ask => cx.wait(request, async |node| {
                 let policy = Policy::repeat(3, Duration::from_millis(500));

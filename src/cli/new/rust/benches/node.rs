@@ -11,7 +11,7 @@ fn line(msg_id: u64, fields: &str) -> String {
 }
 
 fn requests(criterion: &mut Criterion) {
-    // The settings of `Handler::config` apply here too.
+    // The settings of `TypedHandler::config` apply here too.
     let mut node = messenger::node::Node::new(node::Node::default(), Config::default());
     node.handle_bytes(Instant::START, line(0, INIT).as_bytes());
 

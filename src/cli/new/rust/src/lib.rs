@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use messenger::{Context, Duration, Handler, OwnedValue, Policy, Request, RpcError};
+use messenger::{Context, Duration, OwnedValue, Policy, Request, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 /// Maximum attempts for each message to another node. With 1, a message is sent once, and a partition can drop it. With 100,
@@ -38,10 +38,17 @@ pub struct Node {
     messages: BTreeSet<i64>,
 }
 
-impl Handler for Node {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        // If `Incoming` has no such type, `parse` returns an error. The library sends errors as responses.
-        match request.parse()? {
+impl TypedHandler for Node {
+    // The library responds with an error to a request that is no `Incoming`.
+    type Body<'a> = Incoming;
+
+    fn on_request(
+        &mut self,
+        body: Incoming,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
             Incoming::Echo { echo } => cx.reply_with(request, &Outgoing::EchoOk { echo }),
             // The test suggests neighbours. This node sends to all others instead.
             Incoming::Topology {} => cx.reply_with(request, &Outgoing::TopologyOk),
