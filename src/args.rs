@@ -145,7 +145,7 @@ pub struct NodeArgs {
     /// Write the log in batches, as with `MESSENGER_BUFFER_LOG=1`: faster under load, but a kill loses the lines of a turn
     #[arg(long)]
     pub buffer_log: bool,
-    /// Read each line with simd-json, without the faster templates of earlier lines
+    /// Read each line with simd-json, without the faster readers: templates, and one pass
     #[arg(long)]
     pub no_templates: bool,
 }

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use memchr::{memchr_iter, memchr2};
+use memchr::{memchr_iter, memchr3};
 
 use super::lanes::WIDTH;
 use super::nested::{FIELD_LEVELS, NestedReader};
@@ -294,11 +294,19 @@ impl<'a, 'm> Pass<'a, 'm> {
         Some(Entry::new(tag, start..start + length))
     }
 
-    /// The number of elements from here to the end of an array of numbers. `None` for other arrays.
+    /// Whether a number or literal ends here.
+    #[inline(always)]
+    pub(crate) fn is_after_value(&self) -> bool {
+        ends_value(self.bytes.get(self.at()))
+    }
+
+    /// The number of elements from here to the end of an array that begins with a number. `None` for other arrays, and if
+    /// it has a string or an array.
     #[inline(always)]
     pub(crate) fn count_numbers(&self) -> Option<usize> {
         let rest @ [b'-' | b'0'..=b'9', ..] = self.bytes.get(self.at()..)? else { return None };
-        Some(1 + memchr_iter(b',', &rest[..memchr2(b']', b'\n', rest)?]).count())
+        let end = memchr3(b']', b'"', b'[', rest)?;
+        (rest[end] == b']').then(|| 1 + memchr_iter(b',', &rest[..end]).count())
     }
 
     /// Steps over any value, and returns its tape.
@@ -317,7 +325,7 @@ impl<'a, 'm> Pass<'a, 'm> {
         let start = self.at();
         let end = start + scalar_len(self.bytes.get(start..)?)?;
         self.move_to(end);
-        ends_value(self.bytes.get(end)).then_some(Entry::new(Tag::Scalar, start..end))
+        self.is_after_value().then_some(Entry::new(Tag::Scalar, start..end))
     }
 
     fn nested_value(&mut self) -> Option<(Text<'a>, Tree<'_>)> {

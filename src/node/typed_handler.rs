@@ -12,9 +12,12 @@ use crate::wire::error::RpcError;
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node, and the fastest.
 ///
-/// The node reads each request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
+/// The node reads a request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
 /// counters are those of a [`Handler`] that begins with [`request.parse()?`](Request::parse). Each `TypedHandler` is a
 /// `Handler`, so it runs wherever one does.
+///
+/// Some lines have only the speed of such a `Handler`: all lines while [`Config::dedup`] or [`Config::chaos`] is on, lines
+/// with unusual white space, and lines with the `type` and keys of an earlier request that did not fit.
 ///
 #[cfg_attr(feature = "serde", doc = "```")]
 #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
@@ -43,8 +46,9 @@ pub trait TypedHandler: Sized + 'static {
     /// [`Body::parse`](crate::wire::Body::parse) describes the types. A request that does not fit gets error 12, and one of
     /// an unknown `type` error 10.
     ///
-    /// A handwritten `Deserialize` should have no side effects. It can run twice for a line, and also for a line that turns
-    /// out to be no request. A collection may get no hint of its size.
+    /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run twice
+    /// for a line, and also for a line that turns out to be no request. So the log can have its panic once more than the
+    /// counters. A collection may get no hint of its size.
     type Body<'a>: Deserialize<'a>;
 
     /// Handles a request whose body is read: see [`Handler::on_request`].

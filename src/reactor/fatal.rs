@@ -68,8 +68,9 @@ impl Fatal {
             }
         };
         // SAFETY: `register` needs an action that is async-signal-safe and does not panic.
-        // - `elapsed` calls only `clock_gettime`, which signal-safety(7) lists, and subtracts with saturation. It would
-        //   panic if that clock did not exist, but `origin` has come from the same clock.
+        // - On Unix, std documents `Instant` as a call of `clock_gettime`, which signal-safety(7) lists. That is its
+        //   present implementation, and no promise. `elapsed` then subtracts with saturation. It would panic if the
+        //   clock did not exist, but `origin` has come from the same clock.
         // - `kills` uses only atomics, which are free of locks, and saturating arithmetic. It does not allocate.
         // - signal-hook documents `emulate_default_handler` as async-signal-safe.
         let registered = unsafe { low_level::register(signal, action) };

@@ -43,8 +43,8 @@ pub struct Options {
     ///
     /// Lines of other threads and of `eprintln!` can overtake a batch.
     pub buffer_log: bool,
-    /// Whether a line with the form of an earlier line is read by a template. If `false`, simd-json indexes each line. This
-    /// changes only the speed.
+    /// Whether a line with the form of an earlier line is read by a template, and a request of a
+    /// [`TypedHandler`](crate::TypedHandler) in one pass. If `false`, simd-json indexes each line. This changes only the speed.
     pub templates: bool,
     /// Whether the node's thread writes each `HashMap` and `HashSet` in sorted order. If `false`, writing a large table is
     /// faster, but equal tables can have different texts. Then a `cas` of a stored set can fail, and a seed may not repeat a

@@ -1,7 +1,7 @@
 //! Reads a request in one pass, straight into the type of its body.
 //!
 //! At any doubt the line stays in its buffer, unchanged. The [reader](super::reader) then parses it whole, and learns its
-//! template. Templates come first, so later lines of this layout, such as responses, are not offered again.
+//! template if it can. Templates come first, so later lines of this layout, such as responses, are not offered again.
 
 use std::borrow::Cow;
 use std::mem::ManuallyDrop;
@@ -106,7 +106,7 @@ fn take_line<'l, T: Deserialize<'l>>(
     Some(uptake)
 }
 
-/// The members of an envelope other than `body`.
+/// The fields of an envelope other than `body`.
 #[derive(Default)]
 struct Head<'l> {
     src: Option<&'l str>,

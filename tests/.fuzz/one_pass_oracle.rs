@@ -5,13 +5,13 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::panic::resume_unwind;
 
 use messenger::node::Node;
 use messenger::{Config, Context, Handler, Instant, OwnedValue, Request, RpcError, TypedHandler, Value};
-use serde::de::IgnoredAny;
+use serde::de::{IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -24,6 +24,8 @@ pub fn check(lines: &[u8]) -> usize {
     compare::<Untagged>(lines);
     compare::<Flattened>(lines);
     compare::<Lenient<Struct>>(lines);
+    compare::<Lenient<Tagged>>(lines);
+    compare::<Keys>(lines);
     compare::<Enum<'_>>(lines)
 }
 
@@ -40,7 +42,7 @@ macro_rules! owned_families {
     )*};
 }
 
-owned_families! { Struct, Tagged, Untagged, Flattened, Lenient<Struct> }
+owned_families! { Struct, Tagged, Untagged, Flattened, Lenient<Struct>, Lenient<Tagged>, Keys }
 
 impl Family for Enum<'static> {
     type Body<'a> = Enum<'a>;
@@ -90,6 +92,8 @@ pub enum Enum<'a> {
         b: Option<Fussy>,
         c: Option<Unread>,
         d: Option<IgnoredAny>,
+        e: Option<Lenient<Either>>,
+        f: Option<Keys>,
     },
 }
 
@@ -190,6 +194,31 @@ impl<'de> Deserialize<'de> for Unread {
     }
 }
 
+/// Reads the keys of an object, and none of its values.
+#[derive(Debug)]
+pub struct Keys(Vec<String>);
+
+impl<'de> Deserialize<'de> for Keys {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Keys {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some(key) = map.next_key()? {
+            self.0.push(key);
+        }
+        Ok(self)
+    }
+}
+
 /// A body, and whether it was read in one pass. Only the errors of one pass have no text.
 struct Traced<T>(T, bool);
 
@@ -230,6 +259,9 @@ impl<F: Family> Handler for Parsing<F> {
 fn describe<H>(body: &dyn Debug, request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
     let names: Vec<_> = request.names().collect();
     let copy = request.detach();
+    if request.get("chaos").is_some() {
+        cx.chaos().switch_on("drop=1".parse().unwrap());
+    }
     let seen = (body, request.kind(), names, request.get("a").map(Value::raw), copy.body().value().raw());
     cx.message("n1", "seen").field("text", format!("{seen:?}")).send()?;
     cx.reply(request, "done").field("body", request.value()).send()

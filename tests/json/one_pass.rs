@@ -139,10 +139,19 @@ fn a_type_can_panic_ignore_an_error_or_read_nothing() {
         r#""a":"x""#,
         r#""c":1"#,
         r#""c":"#,
+        r#""e":"x""#,
+        r#""f":{"a":1}"#,
     ] {
         assert_eq!(in_one_pass(&line(&format!(r#"{{"type":"odd",{field},"msg_id":1}}"#))), 0, "{field}");
     }
     assert_eq!(in_one_pass(&line(r#"{"type":"odd","b":1,"in_reply_to":1}"#)), 0);
+    assert_eq!(in_one_pass(&line(r#"{"type":"lists","a":"x","msg_id":1}"#)), 0);
+    assert_eq!(in_one_pass(&line(r#"{"a":"type":"read"}"#)), 0);
+}
+
+#[test]
+fn chaos_applies_from_the_next_request_of_the_same_read() {
+    assert_eq!(in_one_pass(&(line(r#"{"type":"read","chaos":1}"#) + &line(READ))), 1);
 }
 
 #[test]
@@ -164,6 +173,7 @@ fn numbers_of_each_length_are_read() {
     ];
     for number in digits.chain(others.map(String::from)) {
         for sign in ["", "-"] {
+            in_one_pass(&line(&format!(r#"{{"type":"own","msg_id":{sign}{number}}}"#)));
             for key in ["b", "c", "d", "e", "f", "msg_id", "other"] {
                 compare::<Enum<'_>>(
                     line(&format!(r#"{{"type":"numbers","a":1,"{key}":{sign}{number}}}"#)).as_bytes(),

@@ -16,8 +16,8 @@ use messenger::{Config, Context, Handler, Instant, Request, RpcError};
 
 use crate::recorded::{Body, Counting};
 
-/// Both nodes take this many turns. The fastest one of each counts.
-const TURNS: usize = 3000;
+/// Number of runs of each node. The fastest one of each counts.
+const RUNS: usize = 3000;
 
 struct Parsing;
 
@@ -52,8 +52,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         let &Counting { requests, in_one_pass } = typed.handler();
 
         let (_, lines) = recording.split_once('\n').ok_or("expected init in the first line")?;
-        let turns = (0..TURNS).map(|_| [nanoseconds(&mut typed, lines), nanoseconds(&mut parsing, lines)]);
-        let fastest = turns.fold([u128::MAX; 2], |[a, b], [c, d]| [a.min(c), b.min(d)]);
+        let runs = (0..RUNS).map(|_| [nanoseconds(&mut typed, lines), nanoseconds(&mut parsing, lines)]);
+        let fastest = runs.fold([u128::MAX; 2], |[a, b], [c, d]| [a.min(c), b.min(d)]);
         let [typed, parsing] = fastest.map(|time| time / lines.lines().count().max(1) as u128);
         let name = path.file_stem().unwrap_or_default().display();
         println!("| {name} | {requests} | {} % | {typed} | {parsing} |", 100 * in_one_pass / requests.max(1));

@@ -10,7 +10,7 @@ pub(super) const TYPE_KEY: &str = r#""type":"#;
 /// Number of blocks that are searched forwards. Most bodies are not longer.
 const NEAR: usize = 3;
 
-/// Returns the position of a [`TYPE_KEY`] in the body whose members begin at `start`.
+/// Returns the position of a [`TYPE_KEY`] in the body whose fields begin at `start`.
 ///
 /// That is the first one, if no nested object comes before it. Otherwise it is the last one in the line, at any depth,
 /// because Maelstrom and sorted maps have this key near the end.

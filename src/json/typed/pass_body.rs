@@ -22,7 +22,7 @@ pub(crate) struct BodyPass<'de, 'm> {
     kind: &'de str,
     /// Whether the pass has stepped over `kind`. Until then, it is missing or only probable.
     has_kind: bool,
-    /// The member `type` that has selected a variant, or an empty range. The body must have no other one.
+    /// The field `type` that has selected a variant, or an empty range. The body must have no other one.
     guess: Range<usize>,
     pub(crate) msg_id: Option<&'de str>,
     /// The position of the opening bracket.
@@ -41,6 +41,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
     pub(crate) fn open(&mut self) -> Option<()> {
         (self.has_kind, self.guess, self.msg_id) = (false, 0..0, None);
         self.start = self.pass.at();
+        Doubt::watch();
         self.rewind().ok()
     }
 
@@ -56,7 +57,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
         if self.has_more {
             self.skip_members().ok()?;
         }
-        (self.has_kind && self.pass.has_left_body()).then_some(self.kind)
+        (self.has_kind && self.pass.has_left_body() && !Doubt::was_shown()).then_some(self.kind)
     }
 
     #[inline(never)]
@@ -77,7 +78,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
         result
     }
 
-    /// Steps to the value of the next member that a type with these fields gets. Returns the start of its key, and its name.
+    /// Steps to the value of the next field that a type with these `fields` gets. Returns the start of its key, and its name.
     #[inline(always)]
     fn next_name(&mut self, fields: &[&str]) -> Result<Option<(usize, &'de [u8])>, Doubt> {
         while self.has_more {
@@ -101,6 +102,10 @@ impl<'de, 'm> BodyPass<'de, 'm> {
             };
 
             if fields.iter().any(|field| field.as_bytes() == name) {
+                // No later step sees the end of this `msg_id`, which can have further digits.
+                if !self.pass.is_after_value() {
+                    return Err(Doubt);
+                }
                 self.pass.move_to(key);
                 return Ok(Some((key, self.pass.key().ok_or(Doubt)?)));
             }
@@ -116,7 +121,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
         Ok(())
     }
 
-    /// Reads the probable `type`, before the other members. Steps over it only if it is the first one.
+    /// Reads the probable `type`, before the other fields. Steps over it only if it is the first one.
     #[inline(always)]
     fn guess_kind(&mut self) -> Option<()> {
         let first = self.pass.at();
@@ -156,7 +161,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
     }
 }
 
-/// The members that a type with these fields gets. A struct gets its keys as bytes, which need fewer checks.
+/// The part of the body that a type with these `fields` gets. A struct gets its keys as bytes, which need fewer checks.
 struct Members<'de, 'm, 'b, const IS_STRUCT: bool, const HAS_RESERVED: bool> {
     body: &'b mut BodyPass<'de, 'm>,
     fields: &'static [&'static str],
@@ -172,14 +177,14 @@ impl<'de, const IS_STRUCT: bool, const HAS_RESERVED: bool> MapAccess<'de>
         let fields = if HAS_RESERVED { self.fields } else { &[] };
         self.body.step(
             #[inline(always)]
-            |body| match body.next_name(fields)? {
-                Some((_, name)) if IS_STRUCT => {
-                    seed.deserialize(BorrowedBytesDeserializer::new(name)).map(Some)
+            |body| {
+                let Some((key, name)) = body.next_name(fields)? else { return Ok(None) };
+                // If the type does not read the value, the body stays open.
+                body.has_more = false;
+                if IS_STRUCT {
+                    return seed.deserialize(BorrowedBytesDeserializer::new(name)).map(Some);
                 }
-                Some((key, name)) => {
-                    body.pass.map_key(Entry::new(Tag::Key, key..key + name.len() + 2), seed).map(Some)
-                }
-                None => Ok(None),
+                body.pass.map_key(Entry::new(Tag::Key, key..key + name.len() + 2), seed).map(Some)
             },
         )
     }

@@ -5,6 +5,7 @@
 //!
 //! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
+use std::cell::Cell;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -19,13 +20,36 @@ use super::read::{Reader, Source, visit_escaped};
 use crate::json::pass::Pass;
 use crate::json::tape::{Entry, Tag, Tree};
 
-/// The end of a pass. It has no text, because the line is read again by a reader that can explain errors.
-#[derive(Debug)]
+/// The end of a pass. It has no cause, because the line is read again by a reader that can explain errors.
 pub(crate) struct Doubt;
+
+thread_local! {
+    static WAS_SHOWN: Cell<bool> = const { Cell::new(false) };
+}
+
+impl Doubt {
+    /// Starts to watch whether an error is turned into text. A type can keep that text and go on.
+    #[inline(always)]
+    pub(super) fn watch() {
+        WAS_SHOWN.set(false);
+    }
+
+    #[inline(always)]
+    pub(super) fn was_shown() -> bool {
+        WAS_SHOWN.get()
+    }
+}
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        WAS_SHOWN.set(true);
         f.write_str("the line cannot be read in one pass")
+    }
+}
+
+impl fmt::Debug for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -252,7 +276,7 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
     }
 }
 
-/// The unread elements of an array, or members of an object. A struct gets its keys as bytes, which need fewer checks.
+/// The unread elements of an array, or fields of an object. A struct gets its keys as bytes, which need fewer checks.
 struct Parts<'de, 'm, 'p, const IS_STRUCT: bool> {
     pass: &'p mut Pass<'de, 'm>,
     has_more: bool,
@@ -289,6 +313,8 @@ impl<'de, const IS_STRUCT: bool> MapAccess<'de> for Parts<'de, '_, '_, IS_STRUCT
         if !self.has_more {
             return Ok(None);
         }
+        // If the type does not read the value, the object stays open.
+        self.has_more = false;
         self.pass.step(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |pass| {

@@ -58,10 +58,8 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
 /// Waits until the next signal counts as a second one: the node has not run for longer than the 250 ms of the rule.
 #[cfg(target_os = "linux")]
 fn wait_until_the_signal_is_old(node: &Node) {
-    let threads = || -> Vec<String> {
-        let tasks = std::fs::read_dir(format!("/proc/{}/task", node.child.id())).unwrap();
-        let status = tasks.map(|task| std::fs::read_to_string(task.unwrap().path().join("status")).unwrap());
-        let status = status.collect::<String>();
+    let state = || -> Vec<String> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", node.child.id())).unwrap();
         status
             .lines()
             .filter(|line| line.starts_with("State") || line.contains("ctxt_switches"))
@@ -69,9 +67,9 @@ fn wait_until_the_signal_is_old(node: &Node) {
             .collect()
     };
     loop {
-        let before = threads();
+        let before = state();
         std::thread::sleep(std::time::Duration::from_millis(300));
-        if before == threads()
+        if before == state()
             && before.iter().all(|line| !line.starts_with("State") || !line.contains("(running)"))
         {
             return;

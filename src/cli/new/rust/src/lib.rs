@@ -12,7 +12,7 @@ const ATTEMPTS: u32 = 1;
 /// Requests. Each variant has the type and the fields of a message: `Echo` is the type `"echo"`.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Incoming {
+pub enum Incoming {
     Echo { echo: OwnedValue },
     Topology {},
     Broadcast { message: i64 },
@@ -39,7 +39,7 @@ pub struct Node {
 }
 
 impl TypedHandler for Node {
-    // The library responds with an error to a request that is no `Incoming`.
+    // The library responds with an error to a request that is not an `Incoming`.
     type Body<'a> = Incoming;
 
     fn on_request(
