@@ -14,7 +14,7 @@ use crate::wire::error::RpcError;
 ///
 /// The node reads a request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
 /// counters are those of a [`Handler`] that begins with [`request.parse()?`](Request::parse). Each `TypedHandler` is a
-/// `Handler`, so it runs wherever one does.
+/// `Handler`, so it runs wherever one does. If both traits are in scope, call a method as `TypedHandler::on_init(self, cx)`.
 ///
 /// Some lines have only the speed of such a `Handler`: all lines while [`Config::dedup`] or [`Config::chaos`] is on, lines
 /// with unusual white space, and lines with the `type` and keys of an earlier request that did not fit.
@@ -41,10 +41,11 @@ use crate::wire::error::RpcError;
 /// }
 /// ```
 pub trait TypedHandler: Sized + 'static {
-    /// The requests of this node: usually an enum with one variant for each `type`. It can borrow from the line for `'a`.
+    /// The requests of this node: usually an enum with one variant for each `type`.
     ///
-    /// [`Body::parse`](crate::wire::Body::parse) describes the types. A request that does not fit gets error 12, and one of
-    /// an unknown `type` error 10.
+    /// Always write `<'a>`. A type can use it to borrow from the line: `type Body<'a> = Incoming<'a>`. A `&str` cannot have
+    /// escapes, but a `Cow<'a, str>` can. [`Body::parse`](crate::wire::Body::parse) describes the types. An unknown `type`
+    /// gets error 10, and any other mismatch error 12.
     ///
     /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run twice
     /// for a line, and also for a line that turns out to be no request. So the log can have its panic once more than the
