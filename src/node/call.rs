@@ -12,7 +12,7 @@ use crate::rpc::retry::Policy;
 use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
 
-/// Timeout of a call without a callback.
+/// Timeout of a call without a callback and without a policy.
 const FORGET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Identifies a call, for [`Context::cancel_call`]. An id is never reused.
@@ -27,7 +27,7 @@ pub struct CallId(CallKey);
 pub struct Call<'m, H> {
     cx: Context<'m, H>,
     peer: Result<PeerId, RpcError>,
-    policy: Policy,
+    policy: Option<Policy>,
     /// Where the members of the body begin in the line.
     members: usize,
 }
@@ -53,9 +53,9 @@ impl<H> Call<'_, H> {
         self
     }
 
-    /// Sets attempts and timeouts. The default is one attempt of 1 s.
+    /// Sets attempts and timeouts. The default is one attempt of 1 s, or of 2 s with [`forget`](Self::forget).
     pub const fn policy(mut self, policy: Policy) -> Self {
-        self.policy = policy;
+        self.policy = Some(policy);
         self
     }
 
@@ -90,15 +90,19 @@ impl<H> Call<'_, H> {
         self.send(Some(callback), true)
     }
 
-    /// Sends the request once, and ignores the reply. The call is pending until the reply arrives, or for 2 s.
+    /// Sends the request, and ignores the result.
+    ///
+    /// With a [`policy`](Self::policy), the call is retried until it is acknowledged or has no attempt left. Without one, it
+    /// is sent once, and is pending until the reply arrives, or for 2 s. A node that exits does not wait for the call.
     ///
     /// Alternative to [`Context::message_with`]: choose it if the receiver replies, as a service does, so that the reply
     /// does not count as unmatched.
     ///
     /// # Errors
     /// As [`then`](Self::then).
-    pub fn forget(self) -> Result<(), CallError> {
-        self.policy(Policy::once(FORGET_TIMEOUT)).send(None, false).map(drop)
+    pub fn forget(mut self) -> Result<(), CallError> {
+        self.policy.get_or_insert(Policy::once(FORGET_TIMEOUT));
+        self.send(None, false).map(drop)
     }
 
     /// Sends the request. If `is_foreground` is `true`, the node waits for the call before it exits.
@@ -108,8 +112,9 @@ impl<H> Call<'_, H> {
         callback: Option<CallbackKey>,
         is_foreground: bool,
     ) -> Result<CallId, CallError> {
+        let policy = self.policy.as_ref().unwrap_or(&Policy::DEFAULT);
         let sent = match &self.peer {
-            &Ok(peer) => self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground),
+            &Ok(peer) => self.cx.start_call(peer, policy, self.members, callback, is_foreground),
             Err(error) => Err(error.clone()),
         };
         match sent {
@@ -175,7 +180,7 @@ impl<H> Context<'_, H> {
     pub(super) fn call_to<'m>(&'m mut self, peer: &[u8], kind: &str) -> Call<'m, H> {
         let members = self.core.writer.start_call(self.out, peer, kind);
         let peer = self.core.writer.peer.ok_or_else(|| no_such_peer(&String::from_utf8_lossy(peer)));
-        Call { cx: self.reborrow(), peer, policy: Policy::default(), members }
+        Call { cx: self.reborrow(), peer, policy: None, members }
     }
 
     /// Starts a call with a received body. The fields of the body keep their order and bytes. The `msg_id` is new.

@@ -139,7 +139,7 @@ impl<S> QuorumCall<S> {
 
     /// Counts only responses for which `accepts` returns `true`. An error never counts. By default, all others do.
     ///
-    /// If `accepts` panics, the response is rejected.
+    /// If `accepts` panics, the response is rejected. A second call of this method replaces the first condition.
     pub fn accept(mut self, accepts: impl FnMut(&Reply<'_>) -> bool + 'static) -> Self {
         self.rules.accepts = Some(Box::new(accepts));
         self

@@ -63,7 +63,8 @@ impl Backoff {
 /// A call has a definite error only if each of its attempts got one: see
 /// [`CallError::Indeterminate`](crate::CallError::Indeterminate).
 ///
-/// Later versions can add fields, so end a literal with `..Policy::once(wait)` or another constructor.
+/// Later versions can add fields, so end a literal with a constructor. For several attempts that is `..Policy::repeat` or
+/// `..Policy::backoff`: the [`deadline`](Self::deadline) of `once` and of the default leaves no time for a second attempt.
 ///
 /// ```
 /// # use messenger::{Duration, Policy, RetryOn};
@@ -110,6 +111,8 @@ impl Policy {
     /// Maximum attempts of a call. A pending call stores the `msg_id` of each attempt.
     pub const ATTEMPTS_MAX: u32 = 10_000;
 
+    pub(crate) const DEFAULT: Self = Self::once(Duration::from_secs(1));
+
     /// One attempt with this timeout.
     pub const fn once(wait: Duration) -> Self {
         Self { attempts: 1, wait: Backoff::constant(wait), deadline: wait, retry: RetryOn::Unavailable }
@@ -154,7 +157,7 @@ impl Policy {
 impl Default for Policy {
     /// One attempt of 1 s. Clients time out after 5 s, so the node can still respond to them.
     fn default() -> Self {
-        Self::once(Duration::from_secs(1))
+        Self::DEFAULT
     }
 }
 

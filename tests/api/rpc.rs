@@ -231,6 +231,24 @@ fn a_cancelled_call_has_no_outcome() {
 }
 
 #[test]
+fn a_forgotten_call_is_retried_by_its_policy_until_it_is_acknowledged() {
+    let policy = messenger::Policy::repeat(5, Duration::from_millis(100));
+    let mut cluster =
+        n1(handler_fn(move |_, cx| Ok(cx.call("n2", "tell").policy(policy).forget()?)), Config::default());
+    for (acknowledges, attempts) in [(false, 5), (true, 3)] {
+        cluster.receive("c1", json!({"type": "x"}));
+        cluster.pass_ms(250);
+        let sent = cluster.bodies();
+        if acknowledges {
+            cluster.receive("n2", json!({"type": "tell_ok", "in_reply_to": sent[0]["msg_id"]}));
+        }
+        cluster.pass_ms(300);
+        assert_eq!(sent.len() + cluster.bodies().len(), attempts);
+        assert_eq!(cluster.node::<HandlerFn>("n1").pending_calls(), 0);
+    }
+}
+
+#[test]
 fn code_11_is_retried_when_the_attempt_times_out() {
     let refusal = |id: u64| json!({"type": "error", "code": 11, "text": "not now", "in_reply_to": id});
     let mut cluster = start();

@@ -57,9 +57,8 @@ impl TypedHandler for Node {
                 self.messages.insert(message);
                 let retry = Policy::repeat(ATTEMPTS, Duration::from_millis(500));
                 for peer in cx.peers() {
-                    // The library retries without blocking this node. The result is not needed, so an empty callback
-                    // is enough. To wait for a result, use `cx.wait`: see README.md.
-                    cx.call_with(&peer, &Outgoing::Gossip { message }).policy(retry).then(|_, _, _| ())?;
+                    // The library retries without blocking this node. To wait for the result, use `cx.wait`: see README.md.
+                    cx.call_with(&peer, &Outgoing::Gossip { message }).policy(retry).forget()?;
                 }
                 cx.reply_with(request, &Outgoing::BroadcastOk)
             }
