@@ -33,7 +33,10 @@ impl Counter {
 impl Handler for Counter {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         cx.every(Duration::from_millis(200), |this, cx| {
-            cx.broadcast_with(&PeerMessage::Sum { sum: this.own }).expect("the message is valid");
+            // Before the first addition, another node may not be started yet.
+            if this.own > 0 {
+                cx.broadcast_with(&PeerMessage::Sum { sum: this.own }).expect("the message is valid");
+            }
         });
     }
 

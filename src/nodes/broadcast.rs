@@ -35,6 +35,7 @@ impl Handler for Broadcast {
 
     #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        self.gossip.note_request();
         match request.kind() {
             "broadcast" => {
                 self.gossip.add(request, "message", cx)?;

@@ -84,6 +84,10 @@ impl Handler for Counter {
         let peers: Vec<_> = cx.peers().collect();
         if !peers.is_empty() {
             cx.every(GOSSIP_INTERVAL, move |node: &mut Self, cx| {
+                // Maelstrom fails at a message to a node that it has not started yet.
+                if node.totals.is_empty() {
+                    return;
+                }
                 let peer = &peers[cx.rng().usize(..peers.len())];
                 cx.message(peer, "totals").field("totals", &node.totals).send().expect("it is a peer");
             });

@@ -19,6 +19,7 @@ impl Handler for GSet {
 
     #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        self.gossip.note_request();
         match request.kind() {
             "add" => {
                 self.gossip.add(request, "element", cx)?;

@@ -13,6 +13,9 @@
 //! every second while the hub may lack some of its older values. So all nodes that can reach each other become equal, and an
 //! idle cluster sends few messages.
 //!
+//! A node without values sends nothing before its first request, because Maelstrom fails at a message to a node that it has
+//! not started yet. A leaf can restart in this state, so the hub sends digests to each leaf that has sent none.
+//!
 //! | message | fields | purpose |
 //! | --- | --- | --- |
 //! | `values` | `runs` | values that the receiver may lack, as [`Runs`] |
@@ -23,6 +26,8 @@
 //! except for values that it had not sent. The set has no size limit. A message has about 256 KiB of values at most.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::mem;
 
 use super::depth::check_depth;
 use super::record::read_record;
@@ -51,6 +56,9 @@ const BEAT: Duration = Duration::from_secs(1);
 /// latencies, nodes send values several times.
 const SETTLED_BEATS: usize = 2;
 
+/// A leaf sends the hub a digest at least once in this number of beats.
+const HUB_BEATS: u64 = 4;
+
 /// Why sending a message cannot fail.
 const TO_PEER: &str = "the message goes to a peer";
 
@@ -77,6 +85,10 @@ pub(super) struct Gossip {
     /// Whether a timer runs that will request missing values.
     is_request_due: bool,
     beats: u64,
+    /// Whether the node has values or has received a request. Then all nodes are started.
+    may_send: bool,
+    /// At the hub: for each leaf, the beat at which the leaf gets a digest unless it sends one before.
+    overdue_at: BTreeMap<Box<str>, u64>,
     /// The versions at the last beats, the newest first.
     past: [Version; SETTLED_BEATS + 1],
 }
@@ -94,9 +106,25 @@ impl Gossip {
         }
 
         if cx.peers().len() > 0 {
-            self.beats = cx.rng().u64(..4);
+            self.beats = cx.rng().u64(..HUB_BEATS);
+            self.may_send = !self.text().is_empty();
+            if self.hub.is_none() {
+                self.overdue_at = cx.peers().map(|leaf| ((*leaf).into(), self.next_overdue())).collect();
+            }
             cx.every(BEAT, |handler: &mut W, cx| handler.gossip().beat(cx));
         }
+    }
+
+    /// Allows digests. Call it for each request.
+    #[inline]
+    pub(super) const fn note_request(&mut self) {
+        self.may_send = true;
+    }
+
+    /// The first beat at which a leaf has missed its next digest.
+    #[inline]
+    const fn next_overdue(&self) -> u64 {
+        self.beats + HUB_BEATS + 1
     }
 
     /// All values in the order of their arrival, separated by commas.
@@ -284,6 +312,10 @@ impl Gossip {
         let have: Version = request.field("have")?;
         let had: Version = request.field("had")?;
 
+        let next_overdue = self.next_overdue();
+        if let Some(overdue_at) = self.overdue_at.get_mut(request.src()) {
+            *overdue_at = next_overdue;
+        }
         if !covers(&have, &self.past[SETTLED_BEATS]) {
             self.send_missing(&have, request.src(), cx)?;
         }
@@ -314,6 +346,9 @@ impl Gossip {
         self.beats += 1;
         self.past.rotate_right(1);
         self.past[0] = self.replica.version();
+        if !self.may_send {
+            return;
+        }
 
         let count = cx.peers().len();
         let index = cx.rng().usize(..count);
@@ -326,10 +361,21 @@ impl Gossip {
                 }
             }
             // Every second digest goes to the hub.
-            Some(hub) if self.beats.is_multiple_of(4) => self.digest(hub, cx).send().expect(TO_PEER),
+            Some(hub) if self.beats.is_multiple_of(HUB_BEATS) => self.digest(hub, cx).send().expect(TO_PEER),
             _ if self.beats.is_multiple_of(2) => self.digest(&peer, cx).send().expect(TO_PEER),
             _ => {}
         }
+        self.remind_leaves(cx);
+    }
+
+    /// Sends a digest to each leaf whose own digest is overdue, at every second beat. It can have restarted without values.
+    fn remind_leaves<W>(&mut self, cx: &mut Context<'_, W>) {
+        let mut overdue_at = mem::take(&mut self.overdue_at);
+        for (leaf, beat) in overdue_at.iter_mut().filter(|(_, beat)| **beat <= self.beats) {
+            *beat = self.beats + 2;
+            self.digest(leaf, cx).send().expect(TO_PEER);
+        }
+        self.overdue_at = overdue_at;
     }
 
     fn digest<'m, W>(&self, peer: &str, cx: &'m mut Context<'_, W>) -> Message<'m> {

@@ -230,6 +230,41 @@ fn a_counter_that_loses_its_disk_gets_its_total_from_others() {
 }
 
 #[test]
+fn a_node_sends_nothing_before_its_first_request() {
+    fn sent_in_a_minute<H: Handler>(handler: impl Fn() -> H) -> u64 {
+        let mut cluster = cluster(3, 1, 10, handler);
+        let at_the_start = sent(&cluster);
+        cluster.pass(Duration::from_secs(60));
+        sent(&cluster) - at_the_start
+    }
+
+    let counts = [
+        sent_in_a_minute(Broadcast::default),
+        sent_in_a_minute(GSet::default),
+        sent_in_a_minute(Counter::any),
+        sent_in_a_minute(messenger::nodes::kafka::Kafka::default),
+        sent_in_a_minute(messenger::nodes::txn_rw_register::TxnRwRegister::default),
+    ];
+    assert_eq!(counts, [0; 5]);
+}
+
+#[test]
+fn nodes_that_restart_without_values_and_requests_catch_up_within_the_recovery() {
+    for seed in 0..SEEDS {
+        for restarted in [&[0][..], &[7], &[0, 7]] {
+            let mut cluster = cluster(25, seed, 100, Broadcast::default);
+            cluster.ask("n1", json!({"type": "broadcast", "message": 0}));
+            cluster.pass(Duration::from_millis(5000 + 200 * seed));
+            for &node in restarted {
+                replace(&mut cluster, node, Broadcast::default(), Config { seed, ..Config::default() });
+            }
+            cluster.pass(Duration::from_secs(7));
+            assert_have_all(&mut cluster, seed, 0..25, "messages", 1);
+        }
+    }
+}
+
+#[test]
 fn an_idle_cluster_sends_few_messages() {
     for count in [1, 5, 25] {
         let mut network = cluster(count, 1, 100, Broadcast::default);
