@@ -78,13 +78,14 @@
 //! | respond later | async code in [`Context::wait`], which returns [`Answer::with`] |
 //! | start async code without a request | [`Context::spawn`]; [`Context::start_task`] only to cancel or await it |
 //! | call a node | [`Handle::call_with`] in async code |
+//! | wait for several different calls | `try_join` or `try_join_all` of `futures-util`, with `.into_future()` on [each call](Handle::call_with) |
 //! | call all nodes, and go on with a majority | [`Handle::quorum_with`] |
 //! | use the state in async code | [`Handle::with`] |
 //! | wait for a condition, or with a time limit | [`Handle::until`], [`Handle::timeout`] |
 //! | run code that blocks | [`Handle::blocking`] |
 //! | run something later, or repeatedly | [`Context::after`], [`Context::every`]; [`Handle::sleep`] in async code |
 //! | get the ids of this node and the others | [`Context::id`], [`Context::peers`]; [`Handle::cluster`] in async code |
-//! | retry | a [`Policy`] |
+//! | retry | a [`Policy`]; with [`forget`](node::Call::forget) if the result is not needed |
 //! | create the state with the node's id and peers | [`at_init`] |
 //! | survive a kill | [`Context::persist_with`] and [`TypedHandler::recover`] |
 //! | batch the work of many requests | [`TypedHandler::on_turn_end`] |
@@ -165,15 +166,21 @@ pub mod wire;
 #[cfg(feature = "workbench")]
 pub mod workbench;
 
+#[doc(inline)]
 pub use crate::json::value::{OwnedValue, Value};
+#[doc(inline)]
 pub use crate::node::{
     Answer, AtInit, CallError, Cluster, Config, Context, Handle, Handler, HandlerFn, Remote, Request, Task,
     TypedHandler, at_init, handler_fn,
 };
 #[cfg(unix)]
+#[doc(inline)]
 pub use crate::reactor::Options;
+#[doc(inline)]
 pub use crate::rpc::retry::{Backoff, Policy, RetryOn};
+#[doc(inline)]
 pub use crate::time::{Duration, Instant};
+#[doc(inline)]
 pub use crate::wire::error::{ErrorCode, OrCode, RpcError};
 
 /// Old names from released versions, kept for programs that use them.
@@ -221,7 +228,7 @@ pub fn run<H: Handler>(handler: H) -> std::io::Result<()> {
     run_with(handler, config, &Options { data: reactor::data_folder(), ..Options::default() })
 }
 
-/// Runs a node with command-line options, or a subcommand that tests the node.
+/// Runs a node with command-line options, or a subcommand that tests the node (feature `cli`).
 ///
 /// Without a subcommand, the program runs the node as [`run`] does, with these [options](args::NodeArgs).
 ///

@@ -1,4 +1,6 @@
-//! Maelstrom's messages as types. Each workload has a module with its `Request`, which
+//! Maelstrom's messages as types (feature `serde`).
+//!
+//! Each workload has a module with its `Request`, which
 //! is the [body](crate::TypedHandler::Body) of a handler, and its `Reply`, which
 //! [`Context::reply_with`](crate::Context::reply_with) sends.
 //!

@@ -308,6 +308,20 @@ impl<H: 'static> Handle<H> {
     /// The default [policy](WaitingCall::policy) is one attempt of 1 s. The result is an [`OwnedReply`] or a [`CallError`].
     /// With `?`, the error becomes the response to the client: code 0 for a timeout or another indeterminate result, or the
     /// unchanged error of the peer. [`Context::wait`] has an example.
+    ///
+    /// To wait for several calls at once, turn each into a future, and join them with the crate `futures-util`:
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// use futures_util::future::try_join_all;
+    /// use messenger::messages::counter::Request;
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let calls = [("n2", 5), ("n3", 7)].map(|(peer, delta)| node.call_with(peer, &Request::Add { delta }).into_future());
+    /// let replies = try_join_all(calls).await?;
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
     pub fn call_with(&self, peer: &str, body: &(impl Serialize + ?Sized)) -> WaitingCall<H> {
         self.waiting_call(peer, NewBody::written(|members| write_whole_body(body, members)))
     }

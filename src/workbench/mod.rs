@@ -1,4 +1,4 @@
-//! The workbench: runs nodes in a test, as Maelstrom does, and checks the results.
+//! The workbench: runs nodes in a test, as Maelstrom does, and checks the results (feature `workbench`).
 //!
 //! A test has a simulated network, clients that run a [`workload`], services and faults. Afterwards, the workload's checker
 //! gives a [`verdict`] on what the clients recorded.
