@@ -157,6 +157,8 @@ pub mod nodes;
 #[cfg(unix)]
 pub mod reactor;
 pub mod rpc;
+#[cfg_attr(not(feature = "workbench"), allow(unreachable_pub, reason = "only the workbench exports them"))]
+mod services;
 pub mod store;
 pub mod telemetry;
 pub mod time;

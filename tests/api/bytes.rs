@@ -1,7 +1,8 @@
 //! A node on bytes in memory, and timers that start after their turn.
 
+use messenger::kv::{Kv, Seq, timestamp};
 use messenger::node::Node;
-use messenger::{Config, Duration, Handler, Instant, Policy, handler_fn};
+use messenger::{Answer, Config, Duration, Handler, Instant, Policy, handler_fn};
 
 fn line(src: &str, fields: &str) -> String {
     format!(r#"{{"src":"{src}","dest":"n1","body":{{{fields}}}}}"#) + "\n"
@@ -24,6 +25,36 @@ const fn at(millis: u64) -> Instant {
 
 fn output(node: &mut Node<impl Handler>, millis: u64, input: &str) -> String {
     String::from_utf8(node.handle_bytes(at(millis), input.as_bytes()).to_vec()).unwrap()
+}
+
+#[test]
+fn the_services_respond_within_one_input_and_keep_their_values() {
+    let add = handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            let sum = Kv::<Seq, _>::new(&node).update("sum", 0, |sum| sum + 1).await?;
+            Ok(Answer::new("work_ok").field("sum", sum).field("ts", timestamp(&node).await?))
+        })
+    });
+    let mut node = started(add).with_services();
+    let request = request();
+    let (start, rest) = request.split_at(20);
+    assert!(output(&mut node, 0, &(request.clone() + start)).contains(r#""sum":1,"ts":0"#));
+    assert!(output(&mut node, 0, rest).contains(r#""sum":2,"ts":1"#));
+    assert_eq!((node.pending_calls(), node.counters().errors), (0, 0));
+}
+
+#[test]
+fn the_services_respond_to_a_limited_number_of_rounds() {
+    let endless = handler_fn(|_, cx| {
+        cx.spawn(async |node| {
+            loop {
+                timestamp(&node).await?;
+            }
+        })
+    });
+    let mut node = started(endless).with_services();
+    output(&mut node, 0, &request());
+    assert_eq!((node.counters().calls, node.pending_calls()), (10_001, 1));
 }
 
 #[test]

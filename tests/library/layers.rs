@@ -5,13 +5,14 @@ use std::fs;
 use std::path::Path;
 
 /// The layers of `src`, from the bottom up. Each may import those before it.
-const LAYERS: [&str; 19] = [
+const LAYERS: [&str; 20] = [
     "time",
     "burst",
     "assertions",
     "json",
     "messages",
     "wire",
+    "services",
     "timer",
     "rpc",
     "telemetry",

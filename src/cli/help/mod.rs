@@ -15,7 +15,7 @@ use clap::{Arg, Args, Command};
 use crate::cli::job::options::with_workloads;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{invalid, print, print_styled};
-use crate::workbench::history::address::Service;
+use crate::services::Service;
 use crate::workbench::verdict::catalog;
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;

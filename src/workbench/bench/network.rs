@@ -10,7 +10,6 @@ use super::error::{MessageError, NodeError};
 use super::pending::Pending;
 use super::traffic::Traffic;
 use crate::json::text::beginning;
-use crate::json::value::Integer;
 use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
 use crate::workbench::environment::services::{Service, Services};
@@ -41,11 +40,14 @@ pub(super) struct Network {
     /// Messages to the node that are not in its pipe yet.
     inbox: OutBuffer,
     has_calls: bool,
+    /// Maximum pending requests of a node that has calls.
+    pending_max: usize,
 }
 
 impl Network {
     pub(super) fn new(traffic: Traffic) -> Self {
         Self {
+            pending_max: traffic.mix().pending_max_with_calls(),
             clients: Clients::new(traffic),
             services: Services::default(),
             rng: Rng::with_seed(0),
@@ -64,7 +66,8 @@ impl Network {
     }
 
     pub(super) fn has_room(&self) -> bool {
-        self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full()
+        let is_contended = self.has_calls && self.pending().len() >= self.pending_max;
+        self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full() && !is_contended
     }
 
     /// Puts the next request into the inbox. Its latency starts at `due`.
@@ -131,20 +134,10 @@ impl Network {
     }
 
     fn call_service(&mut self, call: &Envelope<'_>) -> Result<(), MessageError> {
-        let service = Service::ALL.into_iter().find(|service| call.dest == service.name());
-        let service = service.ok_or(MessageError::UnknownDestination)?;
-        let msg_id = call.body.msg_id.map_or("null", Integer::as_str);
-
-        let out = self.inbox.start_line();
-        out.extend_from_slice(br#"{"src":""#);
-        out.extend_from_slice(service.name().as_bytes());
-        out.extend_from_slice(br#"","dest":"n0","body":{"#);
-        if !self.services.respond(service, NODE, &call.body, &mut self.rng, out) {
+        let service = Service::named(&call.dest).ok_or(MessageError::UnknownDestination)?;
+        if !self.services.write_reply(service, call, &mut self.rng, self.inbox.start_line()) {
             return Err(MessageError::UnsupportedCall);
         }
-        out.extend_from_slice(br#","in_reply_to":"#);
-        out.extend_from_slice(msg_id.as_bytes());
-        out.extend_from_slice(b"}}");
         self.inbox.end_line();
         Ok(())
     }

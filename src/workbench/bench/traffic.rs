@@ -21,6 +21,9 @@ pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
 const ECHO_FRAME: usize =
     r#"{"id":,"src":"c1","dest":"n0","body":{"echo":"","type":"echo","msg_id":}}"#.len() + 1;
 
+/// Number of clients that send the requests.
+const CLIENTS: usize = 4;
+
 /// Number of keys in `lin-kv` and `txn-rw-register`.
 const REGISTERS: u64 = 100;
 
@@ -46,20 +49,32 @@ pub(crate) enum Mix {
     Echo,
     UniqueIds,
     Broadcast,
+    GCounter,
+    PnCounter,
     LinKv,
     Kafka,
     TxnRwRegister,
 }
 
 impl Mix {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Echo, Self::UniqueIds, Self::Broadcast, Self::LinKv, Self::Kafka, Self::TxnRwRegister];
+    pub(crate) const ALL: [Self; 8] = [
+        Self::Echo,
+        Self::UniqueIds,
+        Self::Broadcast,
+        Self::GCounter,
+        Self::PnCounter,
+        Self::LinKv,
+        Self::Kafka,
+        Self::TxnRwRegister,
+    ];
 
     pub(crate) fn workload(self) -> &'static dyn Workload {
         match self {
             Self::Echo => &workload::echo::Echo,
             Self::UniqueIds => &workload::unique_ids::UniqueIds,
             Self::Broadcast => &workload::broadcast::Broadcast,
+            Self::GCounter => &workload::counter::GCounter,
+            Self::PnCounter => &workload::counter::PnCounter,
             Self::LinKv => &workload::lin_kv::LinKv,
             Self::Kafka => &workload::kafka::Kafka,
             Self::TxnRwRegister => &workload::rw_register::RwRegister,
@@ -76,7 +91,23 @@ impl Mix {
         match self {
             Self::Broadcast => 100_000,
             Self::Kafka => 500_000,
-            Self::Echo | Self::UniqueIds | Self::LinKv | Self::TxnRwRegister => u64::MAX,
+            Self::Echo
+            | Self::UniqueIds
+            | Self::GCounter
+            | Self::PnCounter
+            | Self::LinKv
+            | Self::TxnRwRegister => u64::MAX,
+        }
+    }
+
+    /// Maximum pending requests of a node that calls a service or itself.
+    ///
+    /// All additions to a counter can compete for one key. Only one `cas` of each round succeeds, so a long queue would
+    /// measure the retries, and a correct node would give up.
+    pub(super) const fn pending_max_with_calls(self) -> usize {
+        match self {
+            Self::GCounter | Self::PnCounter => CLIENTS,
+            _ => usize::MAX,
         }
     }
 }
@@ -122,12 +153,18 @@ impl Traffic {
         }
     }
 
+    pub(super) const fn mix(&self) -> Mix {
+        self.mix
+    }
+
     /// Appends the fields of the next request, each with a comma after it. Returns the request's type.
     pub(super) fn write_fields(&mut self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
         match self.mix {
             Mix::Echo => self.echo(msg_id, out),
             Mix::UniqueIds => self.rpc("generate"),
             Mix::Broadcast => self.broadcast(msg_id.number, out),
+            Mix::GCounter => self.counter(msg_id.number, 0, out),
+            Mix::PnCounter => self.counter(msg_id.number, -5, out),
             Mix::LinKv => self.lin_kv(out),
             Mix::Kafka => self.kafka(msg_id.number, out),
             Mix::TxnRwRegister => self.transaction(msg_id.number, out),
@@ -198,6 +235,15 @@ impl Traffic {
             return self.rpc("topology");
         }
         self.rpc("read")
+    }
+
+    /// The first request after `init` is an addition, which shows whether the node has calls.
+    fn counter(&mut self, msg_id: u64, delta_min: i64, out: &mut Vec<u8>) -> &'static Rpc {
+        if !msg_id.is_multiple_of(2) {
+            return self.rpc("read");
+        }
+        append!(out, r#""delta":{},"#, self.rng.i64(delta_min..5));
+        self.rpc("add")
     }
 
     fn lin_kv(&mut self, out: &mut Vec<u8>) -> &'static Rpc {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::{Findings, Place, Verdict, unchecked};
+use crate::json::canonical::canonical;
 use crate::workbench::history::Names;
-use crate::workbench::history::canonical::canonical;
 
 /// An id that a node returned.
 #[derive(Clone, Debug, PartialEq, Eq)]

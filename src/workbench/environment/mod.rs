@@ -12,5 +12,9 @@ pub mod network;
 mod partition;
 pub(crate) mod scenario;
 #[doc(hidden)]
-pub mod services;
 pub mod settings;
+
+/// Maelstrom's services `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`.
+pub mod services {
+    pub use crate::services::{Service, Services};
+}

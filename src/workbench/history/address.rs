@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::json::write::WriteJson;
 use crate::json::write_number::write_name;
+use crate::services::Service;
 
 /// A sender or receiver of messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +25,7 @@ impl Address {
         match name.as_bytes() {
             [b'n', digits @ ..] => parse_number(digits).map(Self::Node),
             [b'c', digits @ ..] => parse_number(digits).map(Self::Client),
-            _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
+            _ => Service::named(name).map(Self::Service),
         }
     }
 
@@ -70,35 +71,6 @@ impl fmt::Display for Address {
             Self::Node(number) => write!(f, "n{number}"),
             Self::Client(number) => write!(f, "c{number}"),
             Self::Service(service) => f.write_str(service.name()),
-        }
-    }
-}
-
-/// A service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Service {
-    /// Linearizable key-value store.
-    LinKv,
-    /// Sequentially consistent key-value store: reads can be stale.
-    SeqKv,
-    /// Key-value store in which the last of several writes wins.
-    LwwKv,
-    /// Timestamps that count up from 0.
-    LinTso,
-}
-
-impl Service {
-    /// All services.
-    pub const ALL: [Self; 4] = [Self::LinKv, Self::SeqKv, Self::LwwKv, Self::LinTso];
-
-    /// The service's name in messages.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::LinKv => "lin-kv",
-            Self::SeqKv => "seq-kv",
-            Self::LwwKv => "lww-kv",
-            Self::LinTso => "lin-tso",
         }
     }
 }

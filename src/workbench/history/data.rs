@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::{fmt, mem};
 
-use super::canonical::canonical;
+use crate::json::canonical::canonical;
 use crate::json::value::{Kind, Value};
 use crate::json::write::WriteJson;
 

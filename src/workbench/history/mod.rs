@@ -33,7 +33,6 @@
 //! file.
 
 pub(crate) mod address;
-pub(crate) mod canonical;
 #[doc(hidden)]
 pub mod data;
 mod events;

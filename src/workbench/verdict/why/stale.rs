@@ -9,9 +9,9 @@ use super::chain::Chain;
 use super::evidence::Evidence;
 use super::reason::Why;
 use super::service::{Effect, Exchange};
+use crate::services::Service;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::history::address::Service;
 
 /// Maximum number of reads that are examined. Each one takes a pass over the calls to services.
 const READS_MAX: usize = 32;

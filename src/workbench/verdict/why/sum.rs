@@ -9,9 +9,9 @@ use super::evidence::Evidence;
 use super::reason::Why;
 use super::stale::StaleRead;
 use super::{chain, denied, overwritten};
+use crate::services::Service;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::history::address::Service;
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of missed adds that are marked as evidence.

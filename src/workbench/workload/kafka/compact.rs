@@ -1,10 +1,10 @@
 //! Conversion of a history for the checker.
 
 use super::value::{acknowledged_send, assigned, key_text, lacks_messages, messages, polled, requested_send};
+use crate::json::canonical::canonical;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::kafka::{self, Action, Commit, History, Key, Message, Payload};
 use crate::workbench::history::Invocation;
-use crate::workbench::history::canonical::canonical;
 use crate::workbench::history::data::Data;
 
 pub(super) fn compact(history: &[Invocation]) -> History {

@@ -76,7 +76,9 @@ fn assert_invalid(results: &Value, reason: &str) {
 #[test]
 fn each_workload_runs_the_default_loads_with_the_own_node() {
     let bench = Bench::new("workloads");
-    for workload in ["echo", "unique-ids", "broadcast", "lin-kv", "kafka", "txn-rw-register"] {
+    for workload in
+        ["echo", "unique-ids", "broadcast", "g-counter", "pn-counter", "lin-kv", "kafka", "txn-rw-register"]
+    {
         let flags = format!("--json --time-limit 0.2 -w {workload} -- --answer-within 60");
         let results = results(bench.command(&flags));
         assert!(first_load(&results)["messages_per_second"]["median"].as_f64() > Some(0.0));
@@ -85,6 +87,16 @@ fn each_workload_runs_the_default_loads_with_the_own_node() {
         let modes: Vec<_> = loads.iter().map(|load| &load["mode"]).collect();
         assert_eq!(modes, ["flood", "closed", "open", "open", "open", "open", "open"]);
     }
+}
+
+/// The example `counter` gives up after 100 lost rounds of `cas`.
+#[test]
+fn a_counter_in_one_key_of_a_service_is_measured() {
+    let mut command = Bench::new("counter")
+        .command("--json --time-limit 0.5 --timeout 60 -w g-counter --flood --concurrency 500 --bin");
+    command.arg(crate::support::example("counter").get_program());
+    let results = results(command);
+    assert!(first_load(&results)["responses"].as_u64() > Some(0), "{results}");
 }
 
 #[test]

@@ -2,15 +2,18 @@
 //!
 //! Keys and values are JSON and compared by value: `1` and `"1"` are different keys.
 
+mod service;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use fastrand::Rng;
 
+pub use self::service::Service;
+use crate::json::canonical::canonical;
+use crate::json::value::Integer;
 use crate::json::write::{Raw, WriteJson as _};
-use crate::wire::envelope::Body;
+use crate::wire::envelope::{Body, Envelope};
 use crate::wire::error::ErrorCode;
-pub use crate::workbench::history::address::Service;
-use crate::workbench::history::canonical::canonical;
 
 /// The state of all services.
 #[derive(Debug, Default)]
@@ -86,6 +89,30 @@ impl Services {
             Service::LwwKv => self.lww.apply(&key, request, rng),
         };
         write_response(&body.kind, outcome, out);
+        true
+    }
+
+    /// Appends the whole response to a call, without a newline. Returns `false`, and appends nothing, if there is none.
+    pub(crate) fn write_reply(
+        &mut self,
+        service: Service,
+        call: &Envelope<'_>,
+        rng: &mut Rng,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let start = out.len();
+        out.extend_from_slice(br#"{"src":"#);
+        service.name().write_json(out);
+        out.extend_from_slice(br#","dest":"#);
+        call.src.write_json(out);
+        out.extend_from_slice(br#","body":{"#);
+        if !self.respond(service, &call.src, &call.body, rng, out) {
+            out.truncate(start);
+            return false;
+        }
+        out.extend_from_slice(br#","in_reply_to":"#);
+        out.extend_from_slice(call.body.msg_id.map_or("null", Integer::as_str).as_bytes());
+        out.extend_from_slice(b"}}");
         true
     }
 

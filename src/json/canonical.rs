@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::json::parser::Parser;
-use crate::json::value::{Kind, Value};
-use crate::json::write::WriteJson as _;
+use super::parser::Parser;
+use super::value::{Kind, Value};
+use super::write::WriteJson as _;
 
 /// Returns the canonical text of a JSON value: white space, escapes, the order of keys and the notation of floats do not count.
 /// As in Maelstrom, `1` is not `1.0`, and the last of equal keys counts. Text that is not JSON stays unchanged.
