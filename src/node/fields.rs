@@ -12,6 +12,12 @@ use crate::wire::error::{ErrorCode, RpcError};
 pub(super) const RESERVED: &str = "the fields `type`, `msg_id` and `in_reply_to` are set by the node";
 pub(super) const NOT_JSON: &str = "a field cannot be written as JSON: see the node's log";
 
+/// Names the field of the error that the log has just got.
+#[cold]
+pub(super) fn log_unwritable(name: &str) {
+    log::error!("the field `{name}` cannot be written as JSON");
+}
+
 /// Gives a builder the methods that add fields. The builder, or its field `$body`, needs two methods: `body_mut` returns
 /// the buffer for the fields, and `refuse_field` stores why the message cannot be sent.
 macro_rules! builder {
@@ -29,6 +35,7 @@ macro_rules! builder {
                 let body = self.$($body.)?body_mut();
                 $crate::json::write::write_next_key(name, body);
                 if !value.write_field(body) {
+                    $crate::node::fields::log_unwritable(name);
                     self.$($body.)?refuse_field($crate::node::fields::NOT_JSON);
                 } else if $crate::json::members::is_reserved(name) {
                     self.$($body.)?refuse_field($crate::node::fields::RESERVED);

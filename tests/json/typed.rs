@@ -140,6 +140,38 @@ fn answer<H: Handler>(handler: H, members: &str) -> String {
 }
 
 #[test]
+fn the_error_for_a_key_that_is_a_struct_names_the_field() {
+    #[derive(serde::Serialize, PartialEq, Eq, PartialOrd, Ord)]
+    struct Id {
+        number: u8,
+    }
+
+    #[derive(serde::Serialize)]
+    struct State {
+        prepared: Vec<std::collections::BTreeMap<Id, u8>>,
+    }
+
+    #[derive(serde::Serialize)]
+    enum Response {
+        Done { state: State },
+    }
+
+    let handler = messenger::handler_fn(|request, cx| {
+        let state = State { prepared: vec![[(Id { number: 1 }, 2)].into()] };
+        match request.kind() {
+            "persist" => cx.persist_with(&state),
+            _ => cx.reply_with(request, &Response::Done { state }),
+        }
+    });
+    let mut node = crate::driven::n1(handler, messenger::Config::default());
+    for kind in ["persist", "reply"] {
+        node.receive("c1", &serde_json::json!({"type": kind, "msg_id": 2}));
+        let line = node.lines();
+        assert!(line.contains(": the map in the field `prepared`: expected a key: a string,"), "{line}");
+    }
+}
+
+#[test]
 fn long_arrays_of_integers_are_written_as_by_serde_json() {
     let mut rng = fastrand::Rng::with_seed(1);
     for length in [15, 16, 17, 100, 1000] {

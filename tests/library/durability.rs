@@ -183,7 +183,7 @@ fn an_invalid_record_is_an_error() {
     // The log of another node.
     let mut node = Node::new(messenger::nodes::unique_ids::UniqueIds::default(), Config::default());
     let error = node.recover(b"abc").unwrap_err().to_string();
-    assert_eq!(error, "this node persists nothing; found a record of 3 bytes");
+    assert_eq!(error, "the handler has no method `recover`: found a persisted record of 3 bytes");
 }
 
 #[test]

@@ -29,6 +29,8 @@ pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -
     value.serialize(Writer::<VALUE> { out })
 }
 
+const NO_KEY: &str = "expected a key: a string, a number, true or false";
+
 /// Appends the key of an object. Numbers and booleans get quotes.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
@@ -47,7 +49,7 @@ fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
             out.insert(start, b'"');
             out.push(b'"');
         }
-        _ => return Err(Unwritable::new("expected a key: a string, a number, true or false")),
+        _ => return Err(Unwritable::new(NO_KEY)),
     }
     Ok(())
 }
@@ -380,7 +382,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         } else {
             write_name(",", key, ":", self.out);
         }
-        write_value(value, self.out)
+        write_value(value, self.out).map_err(|error| error.in_field(key))
     }
 
     /// Writes a key of a map. Returns its range without the closing quote, with which `"a b"` would come before `"a"`.
@@ -613,6 +615,12 @@ impl Unwritable {
     #[cold]
     pub(super) fn new(text: impl Into<Box<str>>) -> Self {
         Self(text.into())
+    }
+
+    /// Names the innermost field around a map whose key JSON cannot represent.
+    #[cold]
+    pub(crate) fn in_field(self, name: &str) -> Self {
+        if *self.0 == *NO_KEY { Self::new(format!("the map in the field `{name}`: {NO_KEY}")) } else { self }
     }
 }
 

@@ -86,7 +86,10 @@ fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
     node.end();
     let output = run(messenger(&["--data", other.to_str().unwrap()]), INIT.as_bytes());
     let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(stderr.contains("record 1: this node persists nothing; found a record of 2 bytes"), "{stderr}");
+    assert!(
+        stderr.contains("record 1: the handler has no method `recover`: found a persisted record of 2 bytes"),
+        "{stderr}"
+    );
     assert_eq!(output.status.code(), Some(1));
     for (name, expected) in [
         ("g-counter", "totals as {name: [added, subtracted]}"),
