@@ -27,7 +27,7 @@ pub(super) struct Served {
     services: Services,
     rng: Rng,
     parser: Parser,
-    /// The start of each service's name as a receiver. Most lines are not parsed.
+    /// The start of each service's name as a receiver. An output without one is not parsed.
     receivers: [Finder<'static>; 2],
     /// A buffer of its own, because the other one can have half a line.
     lines: LineBuffer,

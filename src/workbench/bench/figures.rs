@@ -19,6 +19,7 @@ pub(crate) struct ProgramFigures {
 }
 
 #[derive(Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent notes")]
 pub(crate) struct LoadFigures {
     #[serde(flatten)]
     pub load: Load,
@@ -35,6 +36,8 @@ pub(crate) struct LoadFigures {
     pub driver_limited: bool,
     /// Whether requests were late although the driver reached the rate or was not busy. The usual cause is a lack of idle cores.
     pub machine_busy: bool,
+    /// Whether the driver held requests back, because the pending ones competed for one key of a service.
+    pub throttled: bool,
 }
 
 /// A figure over all rounds.
@@ -100,6 +103,7 @@ impl LoadFigures {
             below_rate,
             driver_limited: is_too_slow || is_late,
             machine_busy: is_late && (keeps_rate || !is_busy),
+            throttled: measurement.is_throttled,
         }
     }
 }

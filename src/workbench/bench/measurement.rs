@@ -23,6 +23,8 @@ pub(super) struct Measurement {
     pub unfinished: u64,
     /// Requests that the driver sent late, although the node had room for them.
     pub late: u64,
+    /// Whether a due request has waited because others competed for one key of a service.
+    pub is_throttled: bool,
     /// Lines that the node wrote to stderr.
     pub stderr_lines: u64,
     /// If a flood is sent in bursts: the responses per second that the driver can handle without them.
@@ -48,6 +50,7 @@ impl Measurement {
             errors: 0,
             unfinished: 0,
             late: 0,
+            is_throttled: false,
             stderr_lines: 0,
             rate_without_bursts: None,
             peak_bytes: None,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
+use memchr::memmem;
 
 use super::burst::Burst;
 use super::clients::{Clients, Response};
@@ -28,6 +29,10 @@ const STORED_MAX: usize = 256 << 20;
 /// Bytes of calls between two checks of [`STORED_MAX`]. A check visits every key.
 const STORED_CHECK_INTERVAL: usize = 16 << 20;
 
+/// Maximum pending requests that compete for one key. Only one `cas` of each round succeeds, so a longer queue would measure
+/// the retries, and a correct node would give up.
+const CONTENDED_MAX: usize = 4;
+
 /// Maximum characters of a message in an error.
 const EXCERPT_MAX: usize = 300;
 
@@ -40,14 +45,17 @@ pub(super) struct Network {
     /// Messages to the node that are not in its pipe yet.
     inbox: OutBuffer,
     has_calls: bool,
-    /// Maximum pending requests of a node that has calls.
-    pending_max: usize,
+    /// Whether all requests can compete for one key of a service.
+    has_one_key: bool,
+    /// Whether they have done so: a service has refused a `cas`.
+    is_contended: bool,
 }
 
 impl Network {
     pub(super) fn new(traffic: Traffic) -> Self {
         Self {
-            pending_max: traffic.mix().pending_max_with_calls(),
+            has_one_key: traffic.mix().has_one_key(),
+            is_contended: false,
             clients: Clients::new(traffic),
             services: Services::default(),
             rng: Rng::with_seed(0),
@@ -66,8 +74,12 @@ impl Network {
     }
 
     pub(super) fn has_room(&self) -> bool {
-        let is_contended = self.has_calls && self.pending().len() >= self.pending_max;
-        self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full() && !is_contended
+        self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full() && !self.is_throttled()
+    }
+
+    /// Whether the clients wait because of [`CONTENDED_MAX`].
+    pub(super) const fn is_throttled(&self) -> bool {
+        self.is_contended && self.pending().len() >= CONTENDED_MAX
     }
 
     /// Puts the next request into the inbox. Its latency starts at `due`.
@@ -138,7 +150,10 @@ impl Network {
         if !self.services.write_reply(service, call, &mut self.rng, self.inbox.start_line()) {
             return Err(MessageError::UnsupportedCall);
         }
-        self.inbox.end_line();
+        let reply = self.inbox.end_line();
+        if self.has_one_key && !self.is_contended {
+            self.is_contended = memmem::find(reply, br#""type":"error","code":22,"#).is_some();
+        }
         Ok(())
     }
 

@@ -295,7 +295,11 @@ impl<'a> Session<'a> {
         loop {
             let due = match pacer.next_due(now, self.network.pending().len()) {
                 Due::At(due) if due <= now && self.network.has_room() => due,
-                next => return next,
+                next => {
+                    measurement.is_throttled |=
+                        matches!(next, Due::At(due) if due <= now) && self.network.is_throttled();
+                    return next;
+                }
             };
             self.network.send_request(due, now);
             pacer.on_request();

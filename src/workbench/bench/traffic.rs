@@ -21,9 +21,6 @@ pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
 const ECHO_FRAME: usize =
     r#"{"id":,"src":"c1","dest":"n0","body":{"echo":"","type":"echo","msg_id":}}"#.len() + 1;
 
-/// Number of clients that send the requests.
-const CLIENTS: usize = 4;
-
 /// Number of keys in `lin-kv` and `txn-rw-register`.
 const REGISTERS: u64 = 100;
 
@@ -100,15 +97,9 @@ impl Mix {
         }
     }
 
-    /// Maximum pending requests of a node that calls a service or itself.
-    ///
-    /// All additions to a counter can compete for one key. Only one `cas` of each round succeeds, so a long queue would
-    /// measure the retries, and a correct node would give up.
-    pub(super) const fn pending_max_with_calls(self) -> usize {
-        match self {
-            Self::GCounter | Self::PnCounter => CLIENTS,
-            _ => usize::MAX,
-        }
+    /// Whether all requests change one value, which a node can keep in one key of a service.
+    pub(super) const fn has_one_key(self) -> bool {
+        matches!(self, Self::GCounter | Self::PnCounter)
     }
 }
 
@@ -237,7 +228,6 @@ impl Traffic {
         self.rpc("read")
     }
 
-    /// The first request after `init` is an addition, which shows whether the node has calls.
     fn counter(&mut self, msg_id: u64, delta_min: i64, out: &mut Vec<u8>) -> &'static Rpc {
         if !msg_id.is_multiple_of(2) {
             return self.rpc("read");

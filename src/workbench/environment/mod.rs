@@ -11,10 +11,10 @@ pub mod nemesis;
 pub mod network;
 mod partition;
 pub(crate) mod scenario;
-#[doc(hidden)]
 pub mod settings;
 
 /// Maelstrom's services `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`.
+#[doc(hidden)]
 pub mod services {
     pub use crate::services::{Service, Services};
 }

@@ -14,7 +14,11 @@ pub(super) type Row = [String; HEADINGS.len()];
 type Condition = fn(&LoadFigures) -> bool;
 
 /// The notes on a load, each with its condition.
-const LOAD_NOTES: [(Condition, &str); 5] = [
+const LOAD_NOTES: [(Condition, &str); 6] = [
+    (
+        |figures| figures.throttled,
+        "at most four requests were pending, because they competed for one key of a service",
+    ),
     (|figures| figures.below_rate, "the throughput stayed below the rate"),
     (
         |figures| figures.unfinished > 0,

@@ -93,10 +93,11 @@ fn each_workload_runs_the_default_loads_with_the_own_node() {
 #[test]
 fn a_counter_in_one_key_of_a_service_is_measured() {
     let mut command = Bench::new("counter")
-        .command("--json --time-limit 0.5 --timeout 60 -w g-counter --flood --concurrency 500 --bin");
+        .command("--json --time-limit 2 --timeout 60 -w g-counter --flood --concurrency 1 --bin");
     command.arg(crate::support::example("counter").get_program());
     let results = results(command);
-    assert!(first_load(&results)["responses"].as_u64() > Some(0), "{results}");
+    let loads = results["programs"][0]["loads"].as_array().unwrap();
+    assert_eq!(loads.iter().map(|load| &load["throttled"]).collect::<Vec<_>>(), [true, false], "{results}");
 }
 
 #[test]
