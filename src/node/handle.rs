@@ -82,10 +82,12 @@ impl<H: 'static> Context<'_, H> {
     /// # #[serde(rename_all = "snake_case")]
     /// # enum PeerMessage { Heartbeat { term: u64 } }
     /// # use messenger::{Context, Duration, Handler, Request, RpcError};
-    /// # struct Leader { term: u64 }
+    /// # struct Leader { term: u64, has_request: bool }
     /// # impl Handler for Leader {
     /// fn on_init(&mut self, cx: &mut Context<'_, Self>) {
     ///     let started = cx.spawn(async |node| {
+    ///         // Before the first request, Maelstrom may not have started the other nodes.
+    ///         node.until(|this| this.has_request).await;
     ///         loop {
     ///             node.sleep(Duration::from_millis(200)).await;
     ///             node.with(|this: &mut Self, cx| {

@@ -14,7 +14,8 @@
 //! idle cluster sends few messages.
 //!
 //! A node without values sends nothing before its first request, because Maelstrom fails at a message to a node that it has
-//! not started yet. A leaf can restart in this state, so the hub sends digests to each leaf that has sent none.
+//! not started yet. A leaf can restart in this state, so the hub sends a digest every two seconds to each leaf whose own
+//! digest is overdue.
 //!
 //! | message | fields | purpose |
 //! | --- | --- | --- |
@@ -347,6 +348,9 @@ impl Gossip {
         self.past.rotate_right(1);
         self.past[0] = self.replica.version();
         if !self.may_send {
+            // The leaves send no digests either.
+            let next_overdue = self.next_overdue();
+            self.overdue_at.values_mut().for_each(|beat| *beat = next_overdue);
             return;
         }
 
