@@ -167,7 +167,7 @@ fn the_error_for_a_key_that_is_a_struct_names_the_field() {
     for kind in ["persist", "reply"] {
         node.receive("c1", &serde_json::json!({"type": kind, "msg_id": 2}));
         let line = node.lines();
-        assert!(line.contains(": the map in the field `prepared`: expected a key: a string,"), "{line}");
+        assert!(line.contains(": in `prepared`, the key of a map: expected a string,"), "{line}");
     }
 }
 

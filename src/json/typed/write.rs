@@ -29,7 +29,18 @@ pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -
     value.serialize(Writer::<VALUE> { out })
 }
 
-const NO_KEY: &str = "expected a key: a string, a number, true or false";
+/// The start of the error for a key that JSON cannot represent.
+const WRONG_KEY: &str = "the key of a map";
+
+#[cold]
+fn wrong_key(first_byte: Option<&u8>) -> Unwritable {
+    let found = match first_byte {
+        Some(b'{') => "an object, such as a struct",
+        Some(b'[') => "an array, such as a tuple",
+        _ => "null",
+    };
+    Unwritable::new(format!("{WRONG_KEY}: expected a string, a number, true or false, found {found}"))
+}
 
 /// Appends the key of an object. Numbers and booleans get quotes.
 #[cfg_attr(not(debug_assertions), inline(always))]
@@ -49,7 +60,7 @@ fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
             out.insert(start, b'"');
             out.push(b'"');
         }
-        _ => return Err(Unwritable::new(NO_KEY)),
+        other => return Err(wrong_key(other)),
     }
     Ok(())
 }
@@ -241,7 +252,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
             return value.serialize(self.fields()?);
         }
         self.open_variant(variant);
-        write_value(value, self.out)?;
+        write_value(value, self.out).map_err(|error| error.inside(variant))?;
         self.out.push(b'}');
         Ok(())
     }
@@ -382,7 +393,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         } else {
             write_name(",", key, ":", self.out);
         }
-        write_value(value, self.out).map_err(|error| error.in_field(key))
+        write_value(value, self.out).map_err(|error| error.inside(key))
     }
 
     /// Writes a key of a map. Returns its range without the closing quote, with which `"a b"` would come before `"a"`.
@@ -617,10 +628,10 @@ impl Unwritable {
         Self(text.into())
     }
 
-    /// Names the innermost field around a map whose key JSON cannot represent.
+    /// Names the innermost field or variant around a map whose key JSON cannot represent.
     #[cold]
-    pub(crate) fn in_field(self, name: &str) -> Self {
-        if *self.0 == *NO_KEY { Self::new(format!("the map in the field `{name}`: {NO_KEY}")) } else { self }
+    fn inside(self, name: &str) -> Self {
+        if self.0.starts_with(WRONG_KEY) { Self::new(format!("in `{name}`, {self}")) } else { self }
     }
 }
 
