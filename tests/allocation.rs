@@ -188,13 +188,15 @@ mod typed {
         );
         let lines =
             (line(r#""echo":"a\n","type":"echo""#) + &line(r#""type":"echo","echo":[{}]"#)).repeat(100);
-        // In the first round the buffers grow.
-        node.handle_bytes(Instant::START, lines.as_bytes());
+        // In the first rounds the buffers grow, and so does the length of `msg_id`.
+        for _ in 0..2 {
+            node.handle_bytes(Instant::START, lines.as_bytes());
+        }
 
         let before = ALLOCATIONS.get();
         node.handle_bytes(Instant::START, lines.as_bytes());
         assert_eq!(ALLOCATIONS.get() - before, 0);
-        assert_eq!((node.counters().sent, node.counters().errors), (401, 0));
+        assert_eq!((node.counters().sent, node.counters().errors), (601, 0));
     }
 
     #[test]

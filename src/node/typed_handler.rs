@@ -4,11 +4,13 @@ use serde_core::Deserialize;
 
 use super::config::Config;
 use super::context::Context;
-use super::dispatch::take_offer;
+use super::dispatch::{run_request, settle};
 use super::handler::{Handler, TakeOffer, unexpected_record};
 use super::request::Request;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
+use crate::wire::one_pass::{Offer, Uptake};
+use crate::wire::out::HIGH_WATER;
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node, and the fastest.
 ///
@@ -130,4 +132,30 @@ impl<H: TypedHandler> Handler for H {
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         TypedHandler::recover(self, record)
     }
+}
+
+/// Reads requests in one pass, and does for each what [`take_line`](super::dispatch::take_line) does.
+#[inline(never)]
+fn take_offer<H: TypedHandler>(handler: &mut H, offer: Offer<'_, '_>, cx: &mut Context<'_, H>) -> Uptake {
+    if cx.core.boundary.is_on() {
+        return Uptake::Refused;
+    }
+    if cx.core.cluster.is_none() {
+        return Uptake::NotNow;
+    }
+
+    offer.take(
+        #[inline(always)]
+        |body, envelope| {
+            // The previous request can have switched the boundary on.
+            if cx.core.boundary.is_on() || !cx.core.is_receiver(envelope) || envelope.body.kind == "init" {
+                return Uptake::Refused;
+            }
+            cx.core.writer.counters.lines += 1;
+            cx.core.writer.record_received(envelope, true);
+            run_request(envelope, cx, |request, cx| TypedHandler::on_request(handler, body, request, cx));
+            settle(handler, cx);
+            if cx.out.len() < HIGH_WATER { Uptake::Taken } else { Uptake::Full }
+        },
+    )
 }
