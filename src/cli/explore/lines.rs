@@ -9,6 +9,7 @@ use crate::workbench::environment::fault::Time;
 use crate::workbench::explore::search::{
     FailureGroup, Findings, LONG_RECOVERY, References, SlowSeeds, Sometimes, UnknownGroup, UnknownSeeds,
 };
+use crate::workbench::grade::Task;
 use crate::workbench::text::format::counted;
 
 /// The line of a valid search with `--check-determinism`.
@@ -73,6 +74,12 @@ pub(super) fn crossing(findings: &Findings) -> Option<String> {
 pub(super) fn without_clients(findings: &Findings) -> Option<String> {
     let seeds = Some(findings.without_clients).filter(|&seeds| seeds > 0)?;
     Some(format!("  {} had fewer clients than nodes, so some nodes got no request", counted(seeds, "seed")))
+}
+
+/// Returns the last lines of a valid search.
+pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
+    let label = task.map(|task| format!("task {}: ", task.name)).unwrap_or_default();
+    findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
 }
 
 /// Describes each effect that most seeds have not shown.

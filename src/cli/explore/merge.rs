@@ -17,6 +17,7 @@ use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verd
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::verdict::gap::Gap;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -78,14 +79,16 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if search.as_ref().is_some_and(|(search, _)| search.is_built_in(line)) {
         print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
     }
-    let unverified = search.and_then(|(search, _)| search.unverified());
+    let task = search.and_then(|(search, _)| search.task);
+    let gaps =
+        if verdict == Verdict::Valid { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
     if args.json {
-        if let Some(line) = unverified {
+        for line in gaps {
             print_note(&line);
         }
         print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
     } else {
-        conclusion.extend(unverified);
+        conclusion.extend(gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
@@ -117,7 +120,7 @@ impl Merged {
     }
 
     fn add(&mut self, file: PathBuf, summary: Summary, line: &CommandLine<'_>) -> io::Result<()> {
-        let Summary { search, shard, error, build, findings, .. } = summary;
+        let Summary { search, shard, error, build, lists_gaps, mut findings, .. } = summary;
         if !Search::are_same(&search, &self.search, line) || shard.parts != self.parts {
             return Err(invalid(format!(
                 "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
@@ -133,6 +136,12 @@ impl Merged {
             )));
         }
 
+        if !lists_gaps && let Some((search, flags)) = Search::parse(&search, line) {
+            findings.gaps = search.gaps(&flags, line);
+            if findings.without_clients > 0 && !flags.has("--plan") {
+                findings.gaps.add(Gap::FewClients);
+            }
+        }
         self.shards.insert(shard.part, Source { file, error, build });
         self.findings.add_shard(findings);
         Ok(())

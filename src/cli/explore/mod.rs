@@ -72,6 +72,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     }
     let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
+    findings.gaps = search.gaps(&line.flags, line);
     summary.write(&findings, Stage::Running)?;
 
     // The files are also written after an error.
@@ -91,6 +92,9 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         if let Some(help) = output.help().filter(|_| conclusion.verdict == Verdict::Invalid) {
             conclusion.reason = format!("{}\n{help}", conclusion.reason);
         }
+        if conclusion.verdict == Verdict::Valid && check_signal().is_ok() {
+            print_lines(args, &lines::gaps(&findings, search.task.as_ref()))?;
+        }
         Ok(conclusion)
     });
     // A failure is certain, also if a signal has ended the search.
@@ -103,11 +107,9 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     if let Some(path) = &args.output.junit {
         let changes = (!search.changes.is_empty()).then(|| format!(" (changed by {})", search.changes));
         let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
-        let few_clients = (findings.without_clients > 0).then_some("a seed had fewer clients than nodes");
-        let own_node = search.is_built_in(line).then_some(junit::OWN_NODE);
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
-            &[own_node, search.gap().as_deref(), few_clients],
+            &findings.gaps,
             &[line.warnings(), lines::unobserved(&findings).collect()].concat(),
         );
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
@@ -117,9 +119,6 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     }
 
     let verdict = conclusion?.verdict;
-    if let Some(line) = search.unverified().filter(|_| verdict == Verdict::Valid) {
-        print_line(args, &line)?;
-    }
     args.output.browser.open();
     written.map(|()| ExitCode::from(verdict_status(verdict)))
 }

@@ -27,6 +27,7 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{Report, write_recordings};
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::{Kind, Line};
 
 /// Time after which the next seed updates the file of `--summary`.
@@ -178,7 +179,7 @@ impl Observer for Output<'_> {
         self.note_slow_start();
         self.progress.set_message(lines::progress(findings, self.started.elapsed()));
         if self.args.json {
-            print(format!("{}\n", json(seed)).as_bytes())?;
+            print(format!("{}\n", json(seed, &findings.gaps)).as_bytes())?;
         }
         // A scheduler can kill a long search at any time, and its results must not be lost then.
         let mut summarized = self.summarized.lock().expect("no thread panicked");
@@ -191,8 +192,8 @@ impl Observer for Output<'_> {
     }
 }
 
-/// Returns the object that `--json` prints for a seed.
-fn json(seed: &EndedSeed<'_>) -> serde_json::Value {
+/// Returns the object that `--json` prints for a seed. `gaps` are those of the search so far.
+fn json(seed: &EndedSeed<'_>, gaps: &Gaps) -> serde_json::Value {
     let EndedSeed { tried, difference, references, .. } = seed;
     let Settings { nodes, workers, rate, latency, faults, fault_interval, search, .. } = &tried.settings;
     json!({
@@ -200,6 +201,7 @@ fn json(seed: &EndedSeed<'_>) -> serde_json::Value {
         "verdict": tried.verdict.name(),
         "failure": tried.failure.as_ref().map(|failure| &failure.signature),
         "difference": difference,
+        "gaps": gaps,
         "report": references.report,
         "settings": {
             "nodes": nodes,

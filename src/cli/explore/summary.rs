@@ -36,6 +36,9 @@ pub(super) struct Summary {
     /// A checksum of the program's files. The summaries of earlier versions lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) build: Option<String>,
+    /// Whether the file lists its gaps. Those of earlier versions do not.
+    #[serde(skip)]
+    pub(super) lists_gaps: bool,
     #[serde(flatten)]
     pub(super) findings: Findings,
 }
@@ -72,7 +75,8 @@ impl<'a> SummaryFile<'a> {
         };
 
         let (search, build, findings) = (self.search.clone(), self.build.clone(), findings.clone());
-        let summary = Summary { version: VERSION, search, shard: self.shard, error, build, findings };
+        let summary =
+            Summary { version: VERSION, search, shard: self.shard, error, build, lists_gaps: true, findings };
         replace_file(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
     }
 
@@ -120,6 +124,7 @@ struct Identity<'a> {
     seed: Option<IgnoredAny>,
     search: Option<IgnoredAny>,
     shard: Option<IgnoredAny>,
+    gaps: Option<IgnoredAny>,
     #[serde(borrow)]
     version: Option<&'a RawValue>,
 }
@@ -136,7 +141,7 @@ fn parse(text: &str) -> Result<Summary, String> {
         return Err(format!("found no JSON object, but `{}`", excerpt(text.trim_start())));
     }
     let first = serde_json::Deserializer::from_str(text).into_iter::<Identity<'_>>().next();
-    let Identity { seed, search, shard, version } =
+    let Identity { seed, search, shard, gaps, version } =
         first.ok_or("the file is empty")?.map_err(|error| error.to_string())?;
     if seed.is_some() {
         return Err("found the result of one seed, as --json prints it".to_owned());
@@ -148,5 +153,5 @@ fn parse(text: &str) -> Result<Summary, String> {
     if let Some((name, _)) = required.into_iter().find(|(_, is_present)| !is_present) {
         return Err(format!("missing field `{name}`"));
     }
-    serde_json::from_str(text).map_err(json_error)
+    Ok(Summary { lists_gaps: gaps.is_some(), ..serde_json::from_str(text).map_err(json_error)? })
 }

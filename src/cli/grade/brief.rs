@@ -6,7 +6,7 @@ use crate::cli::print::summary::{REPEAT, REPORT, add_lines};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::table::Graded;
-use crate::workbench::verdict::line::{Kind, Lines};
+use crate::workbench::verdict::line::Kind;
 
 /// Rows of a summary, also if a long table then moves it off the screen.
 const ROWS_MIN: usize = 16;
@@ -34,14 +34,14 @@ impl Brief {
     pub(super) fn add(&mut self, graded: &Graded<'_>) -> Text {
         let (verdict, word) = verdict_word(graded);
         let name = &graded.task.name;
-        let lines = lines(graded);
+        let lines = graded.lines();
         // The reason of a conversation starts with its messages, which say little in one row.
         let finding =
             lines.first(Kind::Finding).filter(|_| verdict == Verdict::Unknown || !graded.seeds.is_empty());
         let remark = finding.unwrap_or(&graded.task.about);
         self.table.table_row("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {remark}"));
         if let Some(note) = graded.note() {
-            self.table.prose(Rank::Always, "note", note);
+            self.table.prose(Rank::Always, "note", &note);
         }
         if graded.is_passed() {
             return Text::default();
@@ -76,15 +76,4 @@ impl Brief {
         }
         self.table.finish()
     }
-}
-
-/// Returns the lines of the task's last test if that is not valid, or else one for its conversation, limit or error.
-fn lines(graded: &Graded<'_>) -> Lines {
-    let of_test =
-        graded.test.as_ref().map(|test| &test.lines).filter(|lines| lines.first(Kind::Finding).is_some());
-    of_test.cloned().unwrap_or_else(|| {
-        let mut lines = Lines::default();
-        lines.add(Kind::Finding, graded.reason());
-        lines
-    })
 }

@@ -39,6 +39,7 @@ use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
 use crate::workbench::report::files::check_own_page;
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::verdict::gap::Gap;
 
 pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     let own = line.own;
@@ -93,8 +94,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     clean::finish(&store, args.output.store_limit, None);
     print_result(args, &table, &tasks).and(written)?;
     open_page(args, &table);
-    let have_all_passed = table.rows.iter().all(|row| row.passed() == tasks.len());
-    Ok(if have_all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if table.is_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Checks that a file of the results can be created, because grading can take hours.
@@ -120,7 +120,7 @@ fn note_unearned_points(
         line.warn([note.to_owned()]);
     }
     for checked in tasks {
-        if let Some(gap) = checked.gap() {
+        for gap in checked.gaps().iter().filter(|gap| **gap != Gap::MissingSeeds) {
             print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
         }
         for slip in checked.slips() {
@@ -250,7 +250,12 @@ fn open_page(args: &GradeArgs, table: &Table<'_>) {
 }
 
 fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
-    let is_shortened = tasks.iter().flat_map(|checked| &checked.test).any(|test| test.is_shortened);
+    // On a terminal, the failures of a single program need the room.
+    if table.is_passed() || args.submissions.is_some() || Screen::of_stdout(args.verbose).is_none() {
+        show(args, &output::gap_lines(table));
+    }
+
+    let is_shortened = tasks.iter().any(|checked| checked.gaps().contains(&Gap::MissingSeeds));
     let remark = args.seeds.filter(|_| is_shortened).map(|seeds| format!(", but only with --seeds {seeds}"));
     let total = |row: &Row<'_>| {
         output::total(table, row) + remark.as_deref().filter(|_| row.passed() > 0).unwrap_or_default()

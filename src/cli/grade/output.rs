@@ -12,7 +12,6 @@ use crate::workbench::grade::Task;
 use crate::workbench::grade::table::{Graded, Row, Table};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::text::format::counted;
-use crate::workbench::verdict::line::Kind;
 
 /// The indentation of the lines below a task.
 const BELOW: &str = "         ";
@@ -75,7 +74,7 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
     let Some(reason) = graded.reason() else { return text };
 
     text.push(format_args!("{BELOW}why: {reason}"));
-    for line in further_lines(graded) {
+    for line in graded.lines_after_reason() {
         text.push(format_args!("{BELOW}{line}"));
     }
     for line in graded.stderr() {
@@ -94,19 +93,6 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
     text
 }
 
-/// Returns the details of a reason, and then the other lines of the test's short summary.
-fn further_lines(graded: &Graded<'_>) -> Vec<String> {
-    let mut printed = graded.details();
-    let lines = graded.test.iter().filter(|test| test.task_failure.is_none()).flat_map(|test| &test.lines.0);
-    for line in lines.filter(|line| line.is_short() && line.kind != Kind::Stderr) {
-        let mut earlier = graded.reason().into_iter().chain(printed.iter().map(String::as_str));
-        if !earlier.any(|text| text.contains(line.short())) {
-            printed.push(line.full());
-        }
-    }
-    printed
-}
-
 /// Returns the line of a submission. Its name is padded to `width`.
 pub(super) fn submission_line(table: &Table<'_>, row: &Row<'_>, width: usize) -> Text {
     let mut line = format!("  {:width$}  {}", row.name, total(table, row));
@@ -116,6 +102,22 @@ pub(super) fn submission_line(table: &Table<'_>, row: &Row<'_>, width: usize) ->
         }
     }
     Text::from_line(line)
+}
+
+/// Returns a line for each gap of a grade. It names the tasks, unless all have the gap.
+pub(super) fn gap_lines(table: &Table<'_>) -> Text {
+    let mut text = Text::default();
+    for gap in table.gaps() {
+        let has_gap = |column: &usize| table.rows.iter().any(|row| row.tasks[*column].gaps.contains(&gap));
+        let names: Vec<_> =
+            (0..table.tasks.len()).filter(has_gap).map(|column| &*table.tasks[column].name).collect();
+        if names.len() == table.tasks.len() {
+            text.push(gap.line());
+        } else {
+            text.push(format_args!("{} ({})", gap.line(), names.join(", ")));
+        }
+    }
+    text
 }
 
 /// Returns `3 of 4 passed`, and the points if the suite sets them.
@@ -166,6 +168,8 @@ fn task_json(graded: &Graded<'_>) -> Value {
         "points_max": graded.task.points_max().json(),
         "reason": graded.reason(),
         "details": graded.details(),
+        "lines": graded.lines(),
+        "gaps": graded.gaps,
         "note": graded.note(),
         "stderr": graded.stderr(),
         "hint": hint,
@@ -182,19 +186,15 @@ pub(super) fn junit_cases(
     table: &Table<'_>,
     tasks: &[Checked<'_>],
 ) -> Vec<Case> {
-    let own_node = line.own.is_built_in(args.bin.is_some()).then_some(junit::OWN_NODE);
     let warnings = line.warnings();
     let mut cases = Vec::new();
     for row in &table.rows {
         for (graded, checked) in row.tasks.iter().zip(tasks) {
-            let is_shortened = checked.test.as_ref().is_some_and(|test| test.is_shortened);
-            let shortened = is_shortened.then_some("--seeds leaves out tests of the task");
-            let gaps = [own_node, graded.gap().or_else(|| checked.gap()), shortened];
             let notes = [&warnings, checked.slips()].concat();
             cases.push(Case {
                 name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,
-                outcome: junit::with_gaps(with_command(graded), &gaps, &notes),
+                outcome: junit::with_gaps(with_command(graded), &graded.gaps, &notes),
             });
         }
     }
@@ -220,7 +220,7 @@ fn with_command(graded: &Graded<'_>) -> CaseOutcome {
     if let (CaseOutcome::Failed(reason) | CaseOutcome::Error(reason), Some(command)) =
         (&mut outcome, &graded.command)
     {
-        let lines = [vec![reason.clone()], further_lines(graded)].concat();
+        let lines = [vec![reason.clone()], graded.lines_after_reason()].concat();
         *reason = format!("{}\nrepeat with: {command}", lines.join("\n"));
     }
     outcome

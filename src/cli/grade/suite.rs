@@ -9,6 +9,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::{BUILT_IN, Conversation, Suite, SuiteError, Task};
 use crate::workbench::text::file_error::toml_error;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 
 const SUITE_MEBIBYTES_MAX: usize = 4;
 
@@ -19,13 +20,13 @@ pub(super) struct Checked<'a> {
 }
 
 impl Checked<'_> {
-    /// Returns why a wrong program can pass the task.
-    pub(super) fn gap(&self) -> Option<&'static str> {
-        let is_unchecked = !self.task.conversations.iter().all(Conversation::checks_output);
-        self.test
-            .as_ref()
-            .and_then(|test| test.gap)
-            .or_else(|| is_unchecked.then_some("a conversation checks no output"))
+    /// Returns the gaps that the task has with each program.
+    pub(super) fn gaps(&self) -> Gaps {
+        let mut gaps = self.test.as_ref().map(|test| test.gaps.clone()).unwrap_or_default();
+        if !self.task.conversations.iter().all(Conversation::checks_output) {
+            gaps.add(Gap::UncheckedConversation);
+        }
+        gaps
     }
 
     pub(super) fn slips(&self) -> &[String] {

@@ -13,13 +13,14 @@ use super::suite::Checked;
 use super::test::Test;
 use crate::cli::interrupt::check_signal;
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL};
+use crate::cli::job::flags::{Flag, Flags, NODE_ARGS, POSITIONAL};
 use crate::cli::job::program::INTERPRETERS;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::verdict::gap::{Gap, Gaps};
 
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {
@@ -37,6 +38,8 @@ struct Attempt<'a> {
     submission: &'a Submission,
     /// The program of `--bin` for this task.
     program: Option<String>,
+    /// The gaps that are known before a test runs.
+    gaps: Gaps,
 }
 
 impl Grader<'_> {
@@ -45,7 +48,11 @@ impl Grader<'_> {
         let Checked { task, test } = checked;
         let workload = task.workload().unwrap_or_else(|| task.name.clone());
         let fill_in = |bin: &String| bin.replace("{name}", &task.name).replace("{workload}", &workload);
-        let attempt = Attempt { grader: self, submission, program: self.args.bin.as_ref().map(fill_in) };
+        let program = self.args.bin.as_ref().map(fill_in);
+        let mut attempt =
+            Attempt { grader: self, submission, program, gaps: self.line.gaps(&self.line.flags) };
+        let on_path = attempt.program_on_path();
+        attempt.gaps.extend(on_path.clone().into_iter().chain(checked.gaps()));
 
         let mut graded = Graded {
             task,
@@ -56,15 +63,17 @@ impl Grader<'_> {
             report: None,
             command: None,
             test: None,
-            gaps: Vec::new(),
+            gaps: attempt.gaps.clone(),
         };
         let started = Instant::now();
         graded.outcome = attempt
             .run(test.as_ref(), &mut graded)
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
-        if self.expects_files && graded.is_passed() {
-            attempt.note_program_on_path(&mut graded);
+        if !graded.is_passed() {
+            graded.gaps = Gaps::default();
+        } else if let Some(gap) = on_path {
+            self.progress.suspend(|| print_note(&format_args!("task {}: {gap}", task.name)));
         }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
@@ -160,16 +169,12 @@ impl Attempt<'_> {
         }
     }
 
-    /// Notes a pass of a program that is not the submission's.
-    fn note_program_on_path(&self, graded: &mut Graded<'_>) {
-        if self.program_path().is_ok_and(|path| path.is_relative()) {
-            let gap = format!(
-                "{} has no file {}, so the program on PATH ran",
-                self.submission.name, graded.program
-            );
-            self.grader.progress.suspend(|| print_note(&format_args!("task {}: {gap}", graded.task.name)));
-            graded.gaps.insert(0, gap);
+    /// Returns the gap of a program that is not the submission's.
+    fn program_on_path(&self) -> Option<Gap> {
+        if !self.grader.expects_files || self.program_path().ok()?.is_absolute() {
+            return None;
         }
+        Some(Gap::ProgramOnPath { submission: self.submission.name.clone(), program: self.program.clone()? })
     }
 
     /// Returns the script in `--bin python3 -- node.py`.
@@ -198,14 +203,17 @@ impl Attempt<'_> {
         let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
         graded.seeds.push(seed);
         let command = graded.command.insert(self.shell_command(&graded.task.name, seed, &flags));
-        let flags = flags.with("--graded", &*command);
+        let as_flag =
+            |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
+        let flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
         graded.test = None;
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
         if graded.seeds.len() == 1 {
-            graded.gaps.clone_from(&outcome.gaps);
+            graded.gaps.extend(outcome.gaps.clone());
         }
+        // A fault that has an effect in one test has been tested.
         graded.gaps.retain(|gap| outcome.gaps.contains(gap));
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());

@@ -15,6 +15,7 @@ use crate::cli::job::{plan_folder, plans, slips};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
@@ -27,10 +28,8 @@ pub(super) struct Test {
     pub(super) flags: Flags,
     pub(super) workload: &'static dyn Workload,
     pub(super) seeds: Vec<u64>,
-    /// Whether `--seeds` leaves out seeds of the task.
-    pub(super) is_shortened: bool,
-    /// Why a wrong node can pass the test.
-    pub(super) gap: Option<&'static str>,
+    /// The gaps that the settings and the seeds show.
+    pub(super) gaps: Gaps,
     /// The probable mistakes in the flags of the task.
     pub(super) slips: Vec<String>,
     /// Maximum real time for one seed.
@@ -53,7 +52,10 @@ impl Test {
         }
 
         let job = Job::new(flags.clone(), line)?;
-        let gap = job.gap();
+        let mut gaps = Gaps::of_settings(&job.plan.settings, job.plan.operations.is_some());
+        if job.plan.operations.as_ref().is_some_and(Vec::is_empty) {
+            gaps.add(Gap::NoOperation);
+        }
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
@@ -78,6 +80,9 @@ impl Test {
         } else {
             (args.seed, task::test_count(task, flags.has("--sim")), args.seeds)
         };
+        if count.is_some_and(|count| count < default) {
+            gaps.add(Gap::MissingSeeds);
+        }
 
         let planned = settings.time_limit + settings.search.init_timeout.unwrap_or_default();
         let default_timeout = TIMEOUT_BASE + Duration::from(planned) * TIMEOUT_FACTOR;
@@ -85,8 +90,7 @@ impl Test {
             flags,
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
-            is_shortened: count.is_some_and(|count| count < default),
-            gap,
+            gaps,
             slips,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })

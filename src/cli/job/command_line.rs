@@ -19,6 +19,7 @@ use super::short_help::shorten;
 use crate::args::missing_equals_sign;
 use crate::cli::print::shell::{program_name, program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error, print_note};
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload;
 
 /// A command of this program.
@@ -106,6 +107,15 @@ impl<'a> CommandLine<'a> {
     /// Returns the notes of [`warn`](Self::warn), for the file of `--junit`.
     pub(in crate::cli) fn warnings(&self) -> Vec<String> {
         self.warnings.lock().expect("no thread panicked").clone()
+    }
+
+    /// Returns the gaps of each test of this command. `flags` select its nodes.
+    pub(in crate::cli) fn gaps(&self, flags: &Flags) -> Gaps {
+        let mut gaps = Gaps::default();
+        if self.own.is_built_in(flags.has("--bin")) {
+            gaps.add(Gap::OwnNode);
+        }
+        gaps
     }
 
     /// Parses the words of a subcommand that has a workload.

@@ -25,6 +25,7 @@ use crate::workbench::explore::search::{
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
 use crate::workbench::traced;
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::workload::properties;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::world::plan::Plan;
@@ -115,14 +116,11 @@ impl Search {
         Some((Self::with_task(args, &flags, line).ok()?, flags))
     }
 
-    /// Returns the last line of a search without a failure, if flags have changed its task.
-    pub(in crate::cli) fn unverified(&self) -> Option<String> {
-        Some(format!("task {}: not verified: {}", self.task.as_ref()?.name, self.gap()?))
-    }
-
-    /// Returns why a search without a failure does not verify its task.
-    pub(in crate::cli) fn gap(&self) -> Option<String> {
-        task::gap(&self.changes)
+    /// Returns the gaps that the `flags` of the search show.
+    pub(in crate::cli) fn gaps(&self, flags: &Flags, line: &CommandLine<'_>) -> Gaps {
+        let mut gaps = line.gaps(flags);
+        gaps.extend(task::gap(&self.changes));
+        gaps
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.

@@ -9,11 +9,12 @@ use super::nodes::names_nodes;
 use super::options::{JobArgs, is_setting};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
-use crate::workbench::grade::{Suite, Task};
+use crate::workbench::grade::{GOSSIP_GLOMERS, Suite, Task};
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::plan::Plan;
 
 /// The suite of `test --task` and `explore --task`.
-pub(in crate::cli) const SUITE: &str = "gossip-glomers";
+pub(in crate::cli) const SUITE: &str = GOSSIP_GLOMERS;
 
 /// The flags that name a task.
 pub(super) const TASK_FLAGS: [&str; 2] = ["--task", "--rules"];
@@ -61,7 +62,7 @@ impl Exercise {
     }
 
     /// Returns why passed tests do not verify the task.
-    pub(in crate::cli) fn gap(&self) -> Option<String> {
+    pub(in crate::cli) fn gap(&self) -> Option<Gap> {
         gap(&self.changes.chain(&self.omissions))
     }
 
@@ -73,8 +74,8 @@ impl Exercise {
 }
 
 /// Returns why a pass with these changes does not verify its task.
-pub(super) fn gap(changes: &Flags) -> Option<String> {
-    (!changes.is_empty()).then(|| format!("the task is changed by {changes}"))
+pub(super) fn gap(changes: &Flags) -> Option<Gap> {
+    (!changes.is_empty()).then(|| Gap::ChangedTask(changes.to_string()))
 }
 
 /// Returns the tasks of [`SUITE`] that the values of `--task` name.

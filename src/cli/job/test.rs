@@ -13,10 +13,13 @@ use super::program::Program;
 use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
+use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::{effects, purpose};
+use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// The flags of `test` that only select its output, or further tests. A printed command has none of them.
-const OF_ONE_RUN: [&str; 8] = [
+const OF_ONE_RUN: [&str; 9] = [
     "--test-count",
     "--json",
     "--json-diagnostic",
@@ -25,6 +28,7 @@ const OF_ONE_RUN: [&str; 8] = [
     "--open",
     "--store-limit",
     "--graded",
+    "--graded-gap",
 ];
 
 /// Tests that differ only in their seeds.
@@ -95,17 +99,29 @@ impl<'a> Job<'a> {
         program.check()
     }
 
-    /// Returns why a wrong node can pass the tests, as far as their plan shows it.
-    pub(in crate::cli) fn gap(&self) -> Option<&'static str> {
-        let Plan { settings, operations, .. } = &self.plan;
-        if operations.as_ref().map_or(settings.rate == Some(0.0), Vec::is_empty) {
-            return Some("the test has no operation");
+    /// Returns the gaps that each test has, apart from those that only its run shows.
+    pub(in crate::cli) fn gaps(&self, line: &CommandLine<'_>) -> Gaps {
+        let mut gaps = line.gaps(&self.flags);
+        // A grade runs each seed of a task by itself.
+        if !self.flags.has("--graded") {
+            gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
-        if operations.is_none() && settings.workers < settings.nodes {
-            return Some("the test has fewer clients than nodes");
+        gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.is_some()));
+        gaps
+    }
+
+    /// Returns the gaps that the run of a passed test shows.
+    pub(in crate::cli) fn gaps_of_run(&self, world: &World) -> Gaps {
+        let mut gaps = Gaps::default();
+        if let Some(operations) = &self.plan.operations {
+            gaps.extend(purpose::gap_of_plan(world, operations.len()));
         }
-        let is_late = settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit);
-        is_late.then_some("a fault is planned after the time limit")
+        let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
+        if self.flags.has("--graded") && !allows_idle_faults {
+            let is_from_search = world.settings().search.requires_progress;
+            gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
+        }
+        gaps
     }
 
     /// Returns the plan of each test.

@@ -54,6 +54,9 @@ pub(in crate::cli) struct TestArgs {
     /// The command that repeats this test of a grade. The grade also writes the list of tests
     #[arg(long, hide = true)]
     pub(in crate::cli) graded: Option<String>,
+    /// A gap of that grade, for the report
+    #[arg(long, hide = true, requires = "graded")]
+    pub(in crate::cli) graded_gap: Vec<String>,
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
 }

@@ -7,10 +7,8 @@ use std::{fs, io};
 use crate::workbench::report::junit::{self, Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::{Kind, Line};
-
-/// The gap of each command that has not tested a user's program.
-pub(in crate::cli) const OWN_NODE: &str = "the nodes are messenger's own; use --bin to test yours";
 
 pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
     fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
@@ -22,13 +20,8 @@ pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
 }
 
 /// Adds to a pass the reasons why it shows little about the user's program, and then notes.
-pub(in crate::cli) fn with_gaps(
-    outcome: CaseOutcome,
-    gaps: &[Option<&str>],
-    notes: &[String],
-) -> CaseOutcome {
-    let gaps = gaps.iter().flatten().map(|gap| format!("not verified: {gap}"));
-    let lines: Vec<_> = gaps.chain(notes.iter().map(|note| format!("note: {note}"))).collect();
+pub(in crate::cli) fn with_gaps(outcome: CaseOutcome, gaps: &Gaps, notes: &[String]) -> CaseOutcome {
+    let lines: Vec<_> = gaps.lines().chain(notes.iter().map(|note| format!("note: {note}"))).collect();
     if outcome.is_passed() && !lines.is_empty() { CaseOutcome::Unverified(lines.join("\n")) } else { outcome }
 }
 

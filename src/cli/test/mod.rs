@@ -22,6 +22,7 @@ use super::store::clean;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
+use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
 
 /// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
 pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
@@ -72,6 +73,14 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
         if status != 0 {
             return Ok(status);
         }
+        let mut gaps = job.gaps(runner.line);
+        // The conclusion names these two.
+        gaps.retain(|gap| match gap {
+            Gap::ChangedTask(_) => false,
+            Gap::OwnNode => runner.screen().is_none(),
+            _ => true,
+        });
+        runner.show(&gaps.lines().collect())?;
         runner.show(&conclusion(job, exercise))?;
     }
     Ok(0)
@@ -86,7 +95,7 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
         return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{whose}"));
     };
     let after = format!(": passed {tests}{whose}, but {gap}");
-    Text::from_verdict(&label, Verdict::Unknown, "not verified", &after)
+    Text::from_verdict(&label, Verdict::Unknown, NOT_VERIFIED, &after)
 }
 
 /// Returns the words after `passed` if the nodes are not the user's.
@@ -97,7 +106,7 @@ const fn whose(job: &Job<'_>) -> &'static str {
 /// Runs a job that can have the rules of a task, but is not all of it.
 fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
-    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0 && runner.unverified == 0) {
+    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0 && runner.weak_plans() == 0) {
         runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;
     }
     Ok(status)
@@ -122,8 +131,8 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
     }
 
     let whose = jobs.first().map_or("", |(_, job)| whose(job));
-    let remark = (runner.unverified > 0 && failed.is_empty())
-        .then(|| format!("; not verified: {}", counted(runner.unverified, "test")));
+    let remark = (runner.weak_plans() > 0 && failed.is_empty())
+        .then(|| format!("; {NOT_VERIFIED}: {}", counted(runner.weak_plans(), "test")));
     let (passed, plans) = (jobs.len() - failed.len(), counted(jobs.len(), "plan"));
     runner.announce(&format!("{passed} of {plans} passed{whose}{}", remark.unwrap_or_default()))?;
     failed.iter().try_for_each(|line| runner.announce(line))?;

@@ -25,8 +25,9 @@ use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::Case;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
+use crate::workbench::verdict::Results;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::Kind;
-use crate::workbench::verdict::{Results, effects, purpose};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -36,12 +37,12 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 /// The tests of one command.
 pub(super) struct Runner<'a> {
     pub(super) args: &'a TestArgs,
-    line: &'a CommandLine<'a>,
+    pub(super) line: &'a CommandLine<'a>,
     pub(super) store: Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
-    /// The number of passed plans that [show nothing](purpose::unverified).
-    pub(super) unverified: usize,
+    /// The gaps of each passed test that has some.
+    pub(super) gaps: Vec<Gaps>,
 }
 
 /// A test that has ended.
@@ -52,13 +53,11 @@ struct Ended {
     written: io::Result<()>,
     /// Whether a node has exited, or has failed before its response to `init`.
     has_crashed: bool,
-    /// Why the test shows nothing, although it has passed.
-    unverified: Option<String>,
 }
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), unverified: 0 }
+        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), gaps: Vec::new() }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -78,8 +77,11 @@ impl<'a> Runner<'a> {
 
             let ended = self.run_test(job, &subject, plan)?;
             self.cases.push(self.case(job, &ended, started.elapsed()));
-            self.unverified += usize::from(ended.unverified.is_some());
-            if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && ended.unverified.is_none() {
+            if !ended.outcome.gaps.is_empty() {
+                self.gaps.push(ended.outcome.gaps.clone());
+            }
+            let has_own_gap = ended.outcome.gaps.iter().any(Gap::is_of_run);
+            if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 check_signal()?;
                 continue;
@@ -132,6 +134,11 @@ impl<'a> Runner<'a> {
         if let Some(exercise) = job.task.as_ref().filter(|_| outcome.verdict == Status::Valid) {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
+        if outcome.is_passed() {
+            outcome.gaps = job.gaps(self.line);
+            outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
+            outcome.gaps.extend(job.gaps_of_run(&world));
+        }
 
         let written = recorded.and(report.write_in_store(&folder, &outcome));
         if written.is_ok() {
@@ -140,19 +147,12 @@ impl<'a> Runner<'a> {
         }
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
-        let planned = job.plan.operations.as_ref().filter(|_| outcome.is_passed());
-        let unverified = planned.and_then(|operations| purpose::unverified(&world, operations.len()));
-        // Gossip Glomers is exempt: its partitions miss correct solutions, such as a counter that uses only a service.
-        if self.args.graded.is_some() && self.args.task.is_empty() {
-            outcome.gaps = unverified.iter().cloned().chain(effects::idle_kinds(&world)).collect();
-        }
-        Ok(Ended { outcome, folder, written, has_crashed, unverified })
+        Ok(Ended { outcome, folder, written, has_crashed })
     }
 
     /// Prints a test, and returns its exit status.
     fn conclude(&self, job: &Job<'_>, ended: Ended) -> io::Result<u8> {
-        let Ended { mut outcome, folder, written, has_crashed, unverified } = ended;
-        let unverified = unverified.map(|reason| format!("not verified: {reason}"));
+        let Ended { mut outcome, folder, written, has_crashed } = ended;
         let is_complete = outcome.verdict != Status::Incomplete;
         // A signal that the report does not name is an error. The last line must not state a success then.
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
@@ -160,16 +160,14 @@ impl<'a> Runner<'a> {
         if self.args.json {
             outcome.report = Some(folder.join("index.html").to_string_lossy().into_owned());
             print(format!("{}\n", outcome.json()).as_bytes())?;
-            if let Some(line) = unverified {
-                print_note(&line);
+            for gap in outcome.gaps.iter().filter(|gap| gap.is_of_run()) {
+                print_note(&gap.line());
             }
         } else {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
-            // A task can require more than a valid test, and has its own last line.
-            let of_verdict = job.task.is_none().then(|| last_line(outcome.verdict.verdict()));
-            let last_line = unverified.as_deref().or(of_verdict).filter(|_| has_last_line);
-            print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), last_line))?;
+            let last_lines = if has_last_line { self.last_lines(job, &outcome) } else { Vec::new() };
+            print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), &last_lines))?;
         }
         if let Err(error) = written {
             print_error(&format_args!("the report is incomplete: {error}"));
@@ -186,26 +184,48 @@ impl<'a> Runner<'a> {
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
     }
 
+    /// Returns the gaps of a test, and Maelstrom's last line, which scripts read.
+    fn last_lines(&self, job: &Job<'_>, outcome: &Outcome) -> Vec<String> {
+        // With `--task`, the gaps of all tests follow the last one.
+        let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
+        let mut lines: Vec<_> = gaps.map(Gap::line).collect();
+        // A task can require more than a valid test, and has its own last line.
+        if job.task.is_none() && !outcome.gaps.iter().any(Gap::is_of_run) {
+            lines.push(last_line(outcome.verdict.verdict()).to_owned());
+        }
+        lines
+    }
+
+    /// Returns the number of passed plans whose run has shown a gap.
+    pub(super) fn weak_plans(&self) -> usize {
+        self.gaps.iter().filter(|gaps| gaps.iter().any(Gap::is_of_run)).count()
+    }
+
     fn summary(
         &self,
         job: &Job<'_>,
         outcome: &Outcome,
         folder: Option<&Path>,
-        last_line: Option<&str>,
+        last_lines: &[String],
     ) -> Text {
         let program = job.program.own.command();
         let summary = Summary { outcome, folder, program: &program, is_repeatable: job.program.is_virtual };
 
         let mut text = if let Some(mut screen) = self.screen() {
             summary.add_to(&mut screen);
-            if let Some(line) = last_line {
+            if !last_lines.is_empty() {
                 screen.blank_line(Rank::Always);
+            }
+            for line in last_lines {
                 screen.line(line);
             }
             screen.finish()
         } else {
             let mut text = summary.full();
-            text.append(&last_line.into_iter().flat_map(|line| ["", line]).collect());
+            if !last_lines.is_empty() {
+                text.push("");
+            }
+            text.append(&last_lines.iter().collect());
             text
         };
         if let Some((exercise, reason)) = job.task.as_ref().zip(outcome.task_failure.as_ref()) {
@@ -244,18 +264,15 @@ impl<'a> Runner<'a> {
         } else {
             (format!("{subject} with seed {seed}"), None)
         };
-        let own_node = job.program.is_built_in().then_some(junit::OWN_NODE);
-        let changed = job.task.as_ref().and_then(Exercise::gap);
-        let gaps = [own_node, changed.as_deref(), ended.unverified.as_deref().or_else(|| job.gap())];
         Case {
             name,
             took,
-            outcome: junit::with_gaps(junit::outcome(outcome, footer), &gaps, &self.line.warnings()),
+            outcome: junit::with_gaps(junit::outcome(outcome, footer), &outcome.gaps, &self.line.warnings()),
         }
     }
 
     /// Returns `None` if the output has its full form.
-    fn screen(&self) -> Option<Screen> {
+    pub(super) fn screen(&self) -> Option<Screen> {
         Screen::of_stdout(self.args.job.logging.verbose || self.args.json)
     }
 

@@ -36,10 +36,12 @@ use crate::workbench::verdict::requirement::unmet_in_task;
 /// The end of the reason why a valid test fails a requirement of its task.
 const REQUIRES_MORE: &str = "The test is valid, but the task requires more";
 
+pub(crate) const GOSSIP_GLOMERS: &str = "gossip-glomers";
+
 /// The built-in suites by name.
 #[doc(hidden)]
 pub const BUILT_IN: [(&str, &str); 2] = [
-    ("gossip-glomers", include_str!("suites/gossip-glomers.toml")),
+    (GOSSIP_GLOMERS, include_str!("suites/gossip-glomers.toml")),
     ("the-messenger", include_str!("suites/the-messenger.toml")),
 ];
 
@@ -87,6 +89,9 @@ pub struct Task {
     /// Number of tests in virtual time, each with the next seed.
     pub(crate) seeds: Option<u64>,
     pub(crate) points: Option<Points>,
+    /// Whether the faults can miss a correct solution, such as a counter that uses only a service.
+    #[serde(skip)]
+    pub(crate) allows_idle_faults: bool,
 }
 
 /// A limit on a value.
@@ -189,7 +194,11 @@ impl Suite {
     /// Never: a test reads all built-in suites.
     pub fn built_in(name: &str) -> Option<Self> {
         let (_, text) = BUILT_IN.into_iter().find(|(known, _)| *known == name)?;
-        Some(Self::parse(text).expect("a test reads all built-in suites"))
+        let mut suite = Self::parse(text).expect("a test reads all built-in suites");
+        for task in &mut suite.tasks {
+            task.allows_idle_faults = name == GOSSIP_GLOMERS;
+        }
+        Some(suite)
     }
 
     /// Returns the tasks that the values of `--task` name, in the order of the suite. The error is a name without a task.

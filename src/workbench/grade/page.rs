@@ -8,6 +8,7 @@ use maud::{DOCTYPE, Markup, html};
 use super::table::{Graded, Row, Table};
 use crate::workbench::report::html::{head, output_lines};
 use crate::workbench::text::format::{counted, printable};
+use crate::workbench::verdict::gap::NOT_VERIFIED;
 
 const STYLE: &str = "
 main.grades { --verdict: var(--faint); max-width: 90rem; }
@@ -39,11 +40,11 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
                     p { (printable(table.about.trim_end())) }
                     p.note {
                         (counted(table.rows.len(), "submission")) ", each of at most " (table.points_max().to_string())
-                        " points. A result links to its report, and a name to its failures."
+                        " points. A result links to its report, and a name to its failures and gaps."
                     }
                     div.wide { (grades(table, &rows, store)) }
                     @for &(number, row) in &rows {
-                        @if row.passed() < row.tasks.len() { (failures(number, row, store)) }
+                        @if has_remarks(row) { (remarks(number, row, store)) }
                     }
                 }
             }
@@ -78,31 +79,41 @@ fn grades(table: &Table<'_>, rows: &[(usize, &Row<'_>)], store: &Path) -> Markup
     }
 }
 
+fn has_remarks(row: &Row<'_>) -> bool {
+    row.tasks.iter().any(|graded| !graded.is_passed() || !graded.gaps.is_empty())
+}
+
 fn grade(number: usize, row: &Row<'_>, store: &Path) -> Markup {
-    let failures = (row.passed() < row.tasks.len()).then(|| format!("#row-{number}"));
+    let remarks = has_remarks(row).then(|| format!("#row-{number}"));
     html! {
         tr {
-            th { a href=[&failures] { (printable(&row.name)) } }
+            th { a href=[&remarks] { (printable(&row.name)) } }
             td { (row.points().to_string()) }
             @for graded in &row.tasks {
-                @let target = report_link(graded, store).or_else(|| graded.reason().and(failures.clone()));
-                td class=(graded.word()) { a href=[target] { (graded.word()) } }
+                @let target = report_link(graded, store).or_else(|| graded.reason().and(remarks.clone()));
+                td class=(graded.word()) {
+                    a href=[target] { (graded.word()) }
+                    @if !graded.gaps.is_empty() { " " span.note { (NOT_VERIFIED) } }
+                }
             }
         }
     }
 }
 
-fn failures(number: usize, row: &Row<'_>, store: &Path) -> Markup {
+fn remarks(number: usize, row: &Row<'_>, store: &Path) -> Markup {
     html! {
         section id={ "row-" (number) } {
             h2 { (printable(&row.name)) }
             @for graded in &row.tasks {
+                @for line in graded.gaps.lines() {
+                    p { a href=[report_link(graded, store)] { (printable(&graded.task.name)) } " " (printable(&line)) }
+                }
                 @if let Some(reason) = graded.reason() {
                     p {
                         a class=(graded.word()) href=[report_link(graded, store)] { (printable(&graded.task.name)) }
                         " " (reason_lines(reason))
                     }
-                    @for line in graded.details() { p { (printable(&line)) } }
+                    @for line in graded.lines_after_reason() { p { (printable(&line)) } }
                     @if !graded.stderr().is_empty() { (output_lines(graded.stderr())) }
                 }
             }

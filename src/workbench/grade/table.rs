@@ -7,6 +7,8 @@ use super::Task;
 use super::points::Points;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::line::{Kind, Line, Lines};
 
 /// A row for each program, and a column for each task.
 pub(crate) struct Table<'a> {
@@ -35,11 +37,22 @@ pub(crate) struct Graded<'a> {
     pub(crate) command: Option<String>,
     /// The outcome of the last test.
     pub(crate) test: Option<Outcome>,
-    /// The reasons why a pass shows little, such as the [gaps](Outcome::gaps) that each test has.
-    pub(crate) gaps: Vec<String>,
+    /// The gaps that each test of a passed task has.
+    pub(crate) gaps: Gaps,
 }
 
 impl Table<'_> {
+    /// The gaps of all passed tasks.
+    pub(crate) fn gaps(&self) -> Gaps {
+        let mut gaps = Gaps::default();
+        gaps.extend(self.rows.iter().flat_map(|row| &row.tasks).flat_map(|graded| graded.gaps.clone()));
+        gaps
+    }
+
+    pub(crate) fn is_passed(&self) -> bool {
+        self.rows.iter().all(|row| row.passed() == self.tasks.len())
+    }
+
     pub(crate) fn points_max(&self) -> Points {
         self.tasks.iter().map(|task| task.points_max()).sum()
     }
@@ -100,14 +113,36 @@ impl Graded<'_> {
         hint.filter(|_| matches!(self.outcome, CaseOutcome::Failed(_)))
     }
 
-    pub(crate) fn gap(&self) -> Option<&str> {
-        self.gaps.first().map(String::as_str)
+    /// What qualifies the pass of this program, unless the flags and the suite show it.
+    pub(crate) fn note(&self) -> Option<String> {
+        if !self.is_passed() {
+            return None;
+        }
+        let crossing = self.test.as_ref().and_then(|test| test.crossing.clone());
+        let gap = self.gaps.iter().find(|gap| matches!(gap, Gap::ProgramOnPath { .. } | Gap::Recorded(_)));
+        crossing.or_else(|| gap.map(Gap::to_string))
     }
 
-    /// What qualifies a pass.
-    pub(crate) fn note(&self) -> Option<&str> {
-        let crossing = self.test.as_ref().and_then(|test| test.crossing.as_deref());
-        crossing.or_else(|| self.gap()).filter(|_| self.is_passed())
+    /// Returns the short summary of the last test if that has a finding, or else one line with the reason.
+    pub(crate) fn lines(&self) -> Lines {
+        match &self.test {
+            Some(test) if test.lines.first(Kind::Finding).is_some() => {
+                Lines(test.lines.0.iter().filter(|line| line.is_short()).cloned().collect())
+            }
+            _ => Lines(Vec::from_iter(self.reason().map(|reason| Line::new(Kind::Finding, reason)))),
+        }
+    }
+
+    /// Returns the details, and then the [lines](Self::lines) that neither they nor the reason contain.
+    pub(crate) fn lines_after_reason(&self) -> Vec<String> {
+        let mut printed = self.details();
+        for line in self.lines().0.iter().filter(|line| line.kind != Kind::Stderr) {
+            let mut earlier = self.reason().into_iter().chain(printed.iter().map(String::as_str));
+            if !earlier.any(|text| text.contains(line.short())) {
+                printed.push(line.full());
+            }
+        }
+        printed
     }
 
     /// Returns the sentences that belong to the reason of the last test.

@@ -8,6 +8,7 @@ use super::outcome::{Outcome, Status};
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::text::format::{counted, printable};
+use crate::workbench::verdict::gap::NOT_VERIFIED;
 use crate::workbench::verdict::line::{Kind, Line, Lines};
 use crate::workbench::workload::Picture;
 use crate::workbench::world::Failure;
@@ -34,7 +35,13 @@ pub(super) fn leads_with_picture(report: &Report<'_>) -> bool {
 /// Returns the class and the words for the verdict of a test.
 pub(super) const fn verdict_label(outcome: &Outcome) -> (&'static str, &'static str) {
     let name = outcome.verdict.name();
-    if outcome.task_failure.is_some() { ("invalid", "task failed") } else { (name, name) }
+    if outcome.task_failure.is_some() {
+        ("invalid", "task failed")
+    } else if !outcome.gaps.is_empty() {
+        ("unknown", NOT_VERIFIED)
+    } else {
+        (name, name)
+    }
 }
 
 pub(super) fn header(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) -> Markup {
@@ -63,8 +70,13 @@ fn summary(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) ->
         (Status::Valid, _) => html! {
             @if let Some(reason) = task_failure {
                 section.reason { p.lead { strong { "The test fails its task: " (printable(reason)) } } }
-            } @else {
+            } @else if outcome.gaps.is_empty() {
                 p { "Every result is correct for " (workload.name) "." }
+            } @else {
+                section.reason {
+                    @for line in outcome.gaps.lines() { p.lead { strong { (printable(&line)) } } }
+                    p { "The test is valid, but a wrong node could pass it too." }
+                }
             }
             (bullet_list(&texts(lines, Kind::Note)))
         },

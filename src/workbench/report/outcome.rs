@@ -17,6 +17,7 @@ use crate::workbench::events::files::{self, Fault, VERSION};
 use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::{millis, with_path};
 use crate::workbench::verdict::effects::{self, KindEffect};
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::Lines;
 use crate::workbench::world::Failure;
 
@@ -74,9 +75,9 @@ pub(crate) struct Outcome {
     /// The path of the page. Only `--json` prints it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,
-    /// The reasons why a passed test shows little. Only the test of a grade prints them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) gaps: Vec<String>,
+    /// The reasons why a passed test shows little.
+    #[serde(skip_serializing_if = "Gaps::is_empty")]
+    pub(crate) gaps: Gaps,
 
     pub(crate) seed: Option<u64>,
     pub(crate) nodes: usize,

@@ -78,7 +78,8 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
     let page = link(folder)?;
     let (class, verdict) = if outcome.program.is_empty() { ("", "") } else { verdict_label(outcome) };
     let reason = outcome.explanations.first().filter(|_| outcome.verdict != Status::Valid);
-    let reason = reason.or(outcome.task_failure.as_ref()).map_or("", String::as_str);
+    let gap = outcome.gaps.iter().next().map(ToString::to_string);
+    let reason = reason.or(outcome.task_failure.as_ref()).or(gap.as_ref()).map_or("", String::as_str);
     let program = outcome.subject.as_ref().map_or(&outcome.program, |subject| &subject.name);
 
     Some(html! {

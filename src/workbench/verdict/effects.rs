@@ -42,11 +42,10 @@ impl KindEffect {
     }
 }
 
-/// Describes each kind of fault that a test has requested in vain.
+/// Returns each kind of fault that a test has requested in vain.
 #[cfg(all(unix, feature = "cli"))]
-pub(crate) fn idle_kinds(world: &World) -> impl Iterator<Item = String> {
-    let idle = by_kind(world).filter(KindEffect::is_idle);
-    idle.map(|kind| format!("the fault `{}` had no effect", kind.fault.name()))
+pub(crate) fn idle_kinds(world: &World) -> impl Iterator<Item = Fault> {
+    by_kind(world).filter(KindEffect::is_idle).map(|kind| kind.fault)
 }
 
 /// `partition (2 times): dropped 14 messages`.

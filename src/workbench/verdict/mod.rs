@@ -8,6 +8,8 @@ mod explain;
 mod faults;
 mod file;
 pub(crate) mod focus;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
+pub(crate) mod gap;
 mod incomplete;
 mod judge;
 pub(crate) mod lead;

@@ -1,5 +1,7 @@
 //! Finds the purpose of a test of `messenger test`.
 
+#[cfg(all(unix, feature = "cli"))]
+use super::gap::Gap;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
@@ -31,27 +33,24 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
 /// Returns why a valid test of a short or saved plan does not show that its failure is mended. A crash at the start is
 /// reduced to a plan without operations.
 #[cfg(all(unix, feature = "cli"))]
-pub(crate) fn unverified(world: &World, planned_operations: usize) -> Option<String> {
+pub(crate) fn gap_of_plan(world: &World, planned_operations: usize) -> Option<Gap> {
     let is_short = planned_operations <= OPERATIONS_MAX;
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
     if planned_operations == 0 {
-        return Some("the nodes run, but the plan has no operation".to_owned());
+        return Some(Gap::EmptyPlan);
     }
     if is_short && started().count() < planned_operations {
-        return Some("an operation of the plan did not start".to_owned());
+        return Some(Gap::UnstartedOperation);
     }
     if is_short && !started().any(has_result) {
-        return Some("no operation of the plan succeeded".to_owned());
+        return Some(Gap::NoSuccess);
     }
 
-    let idle = super::effects::idle_kinds(world).next()?;
+    let fault = super::effects::idle_kinds(world).next()?;
     let is_from_search = world.settings().search.requires_progress;
-    if !is_from_search {
-        return is_short.then_some(idle);
-    }
     // A long plan of a search can have faults that its failure does not need.
     let are_all_idle = super::effects::by_kind(world).all(|kind| kind.is_idle());
-    (is_short || are_all_idle).then(|| idle + "; search again")
+    (is_short || (is_from_search && are_all_idle)).then_some(Gap::IdleFault { fault, is_from_search })
 }
 
 /// Whether a test with `--rate 0` had only final reads, which all succeeded.

@@ -288,7 +288,7 @@ fn junit_says_why_a_pass_does_not_verify_the_users_node() {
         (format!("{TEST} --node-count 2 --concurrency 1"), Some("the test has fewer clients")),
         ("test --task 1 --test-count 1 --sim --bin ./node.py".to_owned(), Some("the task is changed")),
         ("explore --task 1 --seeds 1 --rate 9 --bin ./node.py".to_owned(), Some("the task is changed")),
-        (format!("{EXPLORE} --node-count 2 --concurrency 1"), Some("a seed had fewer clients")),
+        (format!("{EXPLORE} --node-count 2 --concurrency 1"), Some("the test has fewer clients")),
         (EXPLORE.to_owned(), None),
         ("explore -w echo --seeds 1".to_owned(), own),
         ("grade gossip-glomers --task 1 --sim".to_owned(), own),

@@ -11,6 +11,7 @@ use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
+use crate::workbench::verdict::gap::Gaps;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -37,6 +38,9 @@ pub(crate) struct Findings {
     /// The note of a seed in which localhost has led to another node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) crossing: Option<String>,
+    /// The gaps of the search, and of any of its seeds.
+    #[serde(default)]
+    pub(crate) gaps: Gaps,
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
     pub(crate) without_clients: usize,
@@ -147,6 +151,7 @@ impl Findings {
         self.messages = self.messages.saturating_add(shard.messages);
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.effects.add(shard.effects);
+        self.gaps.extend(shard.gaps);
         for (effect, seeds) in shard.unobserved {
             add_count(&mut self.unobserved, effect, seeds);
         }

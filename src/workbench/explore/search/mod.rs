@@ -50,6 +50,7 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -269,6 +270,7 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
+        state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.is_some()));
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());

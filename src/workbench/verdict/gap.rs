@@ -1,0 +1,153 @@
+//! The reasons why a pass shows little. They are found before a report is written, and each output prints them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::settings::Settings;
+
+/// The label of a pass with a gap.
+pub(crate) const NOT_VERIFIED: &str = "not verified";
+
+/// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(from = "String", into = "String")]
+pub(crate) enum Gap {
+    OwnNode,
+    ProgramOnPath {
+        submission: String,
+        program: String,
+    },
+    /// These flags change the tests of a task, or leave some out.
+    ChangedTask(String),
+    MissingSeeds,
+    UncheckedConversation,
+    NoOperation,
+    FewClients,
+    LateFault,
+    EmptyPlan,
+    UnstartedOperation,
+    NoSuccess,
+    IdleFault {
+        fault: Fault,
+        is_from_search: bool,
+    },
+    /// The sentence of a gap that another process has found.
+    Recorded(String),
+}
+
+impl Gap {
+    /// Returns the sentence with its label.
+    pub(crate) fn line(&self) -> String {
+        format!("{NOT_VERIFIED}: {self}")
+    }
+
+    /// Whether only the run of a plan shows the gap, and not its flags.
+    pub(crate) const fn is_of_run(&self) -> bool {
+        matches!(self, Self::EmptyPlan | Self::UnstartedOperation | Self::NoSuccess | Self::IdleFault { .. })
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OwnNode => f.write_str("the nodes are messenger's own; use --bin to test yours"),
+            Self::ProgramOnPath { submission, program } => {
+                write!(f, "{submission} has no file {program}, so the program on PATH ran")
+            }
+            Self::ChangedTask(flags) => write!(f, "the task is changed by {flags}"),
+            Self::MissingSeeds => f.write_str("--seeds leaves out tests of the task"),
+            Self::UncheckedConversation => f.write_str("a conversation checks no output"),
+            Self::NoOperation => f.write_str("the test has no operation"),
+            Self::FewClients => f.write_str("the test has fewer clients than nodes"),
+            Self::LateFault => f.write_str("a fault is planned after the time limit"),
+            Self::EmptyPlan => f.write_str("the nodes run, but the plan has no operation"),
+            Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
+            Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
+            Self::IdleFault { fault, is_from_search } => {
+                let advice = if *is_from_search { "; search again" } else { "" };
+                write!(f, "the fault `{}` had no effect{advice}", fault.name())
+            }
+            Self::Recorded(sentence) => f.write_str(sentence),
+        }
+    }
+}
+
+impl From<String> for Gap {
+    fn from(sentence: String) -> Self {
+        Self::Recorded(sentence)
+    }
+}
+
+impl From<Gap> for String {
+    fn from(gap: Gap) -> Self {
+        gap.to_string()
+    }
+}
+
+/// Distinct gaps, in the order in which they were found.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Gaps(Vec<Gap>);
+
+impl Gaps {
+    /// Returns the gaps that the settings of a test show. Planned operations need no rate, and select their own nodes.
+    pub(crate) fn of_settings(settings: &Settings, has_planned_operations: bool) -> Self {
+        let mut gaps = Self::default();
+        if !has_planned_operations && settings.rate == Some(0.0) {
+            gaps.add(Gap::NoOperation);
+        }
+        if !has_planned_operations && settings.workers < settings.nodes {
+            gaps.add(Gap::FewClients);
+        }
+        if settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit) {
+            gaps.add(Gap::LateFault);
+        }
+        gaps
+    }
+
+    pub(crate) fn add(&mut self, gap: Gap) {
+        if !self.contains(&gap) {
+            self.0.push(gap);
+        }
+    }
+
+    /// Whether a gap is among these, also as a recorded one.
+    pub(crate) fn contains(&self, gap: &Gap) -> bool {
+        let sentence = gap.to_string();
+        self.iter().any(|other| other.to_string() == sentence)
+    }
+
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&Gap) -> bool) {
+        self.0.retain(is_kept);
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Gap> {
+        self.0.iter()
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        self.iter().map(Gap::line)
+    }
+}
+
+impl Extend<Gap> for Gaps {
+    fn extend<I: IntoIterator<Item = Gap>>(&mut self, gaps: I) {
+        for gap in gaps {
+            self.add(gap);
+        }
+    }
+}
+
+impl IntoIterator for Gaps {
+    type Item = Gap;
+    type IntoIter = std::vec::IntoIter<Gap>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
+    }
+}
