@@ -13,7 +13,7 @@ use super::{coverage, lines};
 use crate::cli::input::is_json;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::search::Search;
-use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verdict_status};
+use crate::cli::print::terminal::{invalid, print, print_note, print_styled, strict_status, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::format::{counted, with_path};
@@ -28,6 +28,12 @@ pub(crate) struct MergeArgs {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
+    /// Exit with status 2 if the search has passed with a gap, such as a changed task
+    #[arg(long)]
+    strict: bool,
+    /// Ignore messenger.toml
+    #[arg(long = "no-project", id = "no_project")]
+    _ignores_project: bool,
 }
 
 const EXAMPLES: &str = "Examples:
@@ -91,7 +97,7 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         conclusion.extend(gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
-    Ok(ExitCode::from(verdict_status(verdict)))
+    Ok(strict_status(verdict_status(verdict), args.strict, !merged.findings.gaps.is_empty()))
 }
 
 /// Returns the sorted JSON files of a folder, or the path itself if it is no folder.

@@ -28,7 +28,7 @@ use super::job::search::{Search, complete_faults};
 use super::job::search_args::ExploreArgs;
 use super::print::junit;
 use super::print::progress::with_progress_lines;
-use super::print::terminal::verdict_status;
+use super::print::terminal::{strict_status, verdict_status};
 use super::print::text::Text;
 use super::store::{Store, clean};
 use crate::reactor;
@@ -120,7 +120,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
 
     let verdict = conclusion?.verdict;
     args.output.browser.open();
-    written.map(|()| ExitCode::from(verdict_status(verdict)))
+    written.map(|()| strict_status(verdict_status(verdict), args.output.strict, !findings.gaps.is_empty()))
 }
 
 /// The verdict of a search, and its reason.
@@ -134,6 +134,7 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     // With `--plan`, the search is about that plan only.
     let folder = args.regressions.as_deref().filter(|_| args.job.plan.is_none());
     let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, output.line))?;
+    findings.gaps.extend(output.line.gaps(&output.line.flags));
     if program.driver().has_processes() {
         store.create()?;
     }

@@ -15,6 +15,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runner, Seeds, fits, run_saved};
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload;
 use crate::workbench::world::plan::Plan;
 
@@ -29,7 +30,7 @@ pub(super) type Saved = Vec<(PathBuf, Plan)>;
 /// Reads all plans of a folder, which need not exist.
 pub(super) fn read(folder: &Path, line: &CommandLine<'_>) -> io::Result<Saved> {
     let files = if folder.exists() { plan_files(folder).map_err(with_flag(FLAG))? } else { Vec::new() };
-    line.warn(plan_folder::skipped(FLAG, folder, &files));
+    plan_folder::note_skipped(FLAG, folder, &plan_folder::unused(folder, &files), line);
     // A plan of another program's workload is skipped, and no error.
     let workloads = [line.own.workloads, &workload::ALL].concat();
     files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()
@@ -49,6 +50,8 @@ pub(super) fn run(
     let (fitting, skipped): (Saved, Saved) = saved
         .into_iter()
         .partition(|(_, plan)| fits(plan, seeds) && check_driver(&plan.settings, runner.driver()).is_ok());
+
+    findings.gaps.extend(gap(output, &skipped, seeds));
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
@@ -87,6 +90,16 @@ pub(super) fn run(
         };
         failures.into_iter().map(print).collect()
     })
+}
+
+/// Returns the gap of the plans that do not fit a search. Those of another workload or task belong to another search.
+fn gap(output: &Output<'_>, skipped: &Saved, seeds: &Seeds) -> Option<Gap> {
+    if output.line.flags.has("--task") {
+        return None;
+    }
+    let own = skipped.iter().filter(|(_, plan)| plan.workload.name() == seeds.swarm.workload.name());
+    let files: Vec<_> = own.map(|(file, _)| file.clone()).collect();
+    plan_folder::skipped(FLAG, output.args.regressions.as_ref()?, &files)
 }
 
 /// Returns the name of a file. Its folder depends on the machine of the shard.

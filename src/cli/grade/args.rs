@@ -115,7 +115,7 @@ const EXAMPLES: &str = "Examples:
   A class, with a subfolder for each student, in one table:
     messenger grade lab.toml --sim --submissions class --bin ./node --csv grades.csv
 
-Exit status: 0 all tasks passed, 1 a task failed, 254 invalid arguments or suite, 255 the grade is incomplete.";
+Exit status: 0 all tasks passed, 1 a task failed, 2 a gap with --strict, 254 invalid arguments or suite, 255 the grade is incomplete.";
 
 /// Accepts any path as a suite. Shell completions suggest the built-in suites.
 #[derive(Clone)]

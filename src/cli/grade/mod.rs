@@ -30,7 +30,9 @@ use crate::cli::job::own_node::OwnNode;
 use crate::cli::job::slips;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
-use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print_note, print_styled};
+use crate::cli::print::terminal::{
+    NO_VERDICT, invalid, print, print_error, print_note, print_styled, strict_status,
+};
 use crate::cli::print::text::Text;
 use crate::cli::store::{Store, clean};
 use crate::workbench::checker::Verdict;
@@ -60,8 +62,8 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
-    line.warn(slips::ignored_values(&line.flags, &line.typed));
-    note_unearned_points(args, line, &submissions, &tasks);
+    line.warn(slips::ignored_values(&line.flags, &line.typed))?;
+    note_unearned_points(args, line, &submissions, &tasks)?;
 
     let stop = Arc::new(Stop::default());
     on_first_signal({
@@ -94,7 +96,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     clean::finish(&store, args.output.store_limit, None);
     print_result(args, &table, &tasks).and(written)?;
     open_page(args, &table);
-    Ok(if table.is_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(strict_status(u8::from(!table.is_passed()), args.output.strict, !table.gaps().is_empty()))
 }
 
 /// Checks that a file of the results can be created, because grading can take hours.
@@ -113,20 +115,21 @@ fn note_unearned_points(
     line: &CommandLine<'_>,
     submissions: &[Submission],
     tasks: &[Checked<'_>],
-) {
+) -> io::Result<()> {
     if args.submissions.is_some() && !submission::are_named(args, submissions) {
         let note = "--bin and its arguments name no file in a submission's folder: unless that command runs the code in its \
                     working folder, all submissions get the points of one program";
-        line.warn([note.to_owned()]);
+        line.warn([note.to_owned()])?;
     }
     for checked in tasks {
         for gap in checked.gaps().iter().filter(|gap| **gap != Gap::MissingSeeds) {
             print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
         }
         for slip in checked.slips() {
-            print_note(&format_args!("task {}: {slip}", checked.task.name));
+            line.note_slip(&format!("task {}: {slip}", checked.task.name))?;
         }
     }
+    Ok(())
 }
 
 fn heading(args: &GradeArgs, own: OwnNode<'_>, submissions: usize) -> String {

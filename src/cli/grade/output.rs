@@ -59,7 +59,7 @@ fn seed_range(seeds: &[u64]) -> Option<String> {
 /// Returns the colour and the word of a task's outcome.
 pub(super) const fn verdict_word(graded: &Graded<'_>) -> (Verdict, &'static str) {
     match graded.outcome {
-        CaseOutcome::Passed | CaseOutcome::Unverified(_) => (Verdict::Valid, "pass"),
+        CaseOutcome::Passed | CaseOutcome::Unverified(_) | CaseOutcome::Noted(_) => (Verdict::Valid, "pass"),
         CaseOutcome::Failed(_) => (Verdict::Invalid, "FAIL"),
         CaseOutcome::Error(_) => (Verdict::Unknown, "ERROR"),
     }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::path;
+use std::path::{self, PathBuf};
 use std::time::Duration;
 
 use super::args::{GradeArgs, SEEDS_MAX};
@@ -39,7 +39,8 @@ pub(super) struct Test {
 impl Test {
     /// Checks the options, the limits and the requirements of a task.
     pub(super) fn new(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Self> {
-        let (own, slips) = flags_and_slips(task, line)?;
+        let (mut own, slips) = flags_and_slips(task, line)?;
+        let skipped = select_plan(&mut own);
         if own.has("--task") || own.has("--rules") {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
         }
@@ -56,6 +57,7 @@ impl Test {
         if job.plan.operations.as_ref().is_some_and(Vec::is_empty) {
             gaps.add(Gap::NoOperation);
         }
+        gaps.extend(skipped);
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
@@ -111,18 +113,21 @@ impl Test {
 /// Returns the flags of a task's test, and the probable mistakes in them.
 fn flags_and_slips(task: &Task, line: &CommandLine<'_>) -> io::Result<(Flags, Vec<String>)> {
     let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
-    let (TestArgs { job, .. }, mut flags) = line.parse(&words)?;
+    let (TestArgs { job, .. }, flags) = line.parse(&words)?;
     slips::check_second_plan(&flags)?;
-    let mut slips = slips::find(&job, &flags, &words);
+    let slips = slips::find(&job, &flags, &words);
 
-    // A task has one test, so it runs only one plan of a folder.
-    if let Some(folder) = &job.plan
-        && let Some(skipped) = plan_folder::skipped_beside(folder)
-    {
-        slips.push(skipped);
-        flags = flags.with("--plan", plans::plan_file(folder));
-    }
     Ok((flags, slips))
+}
+
+/// Selects one plan of a folder, because a task has one test. Returns the gap if the folder has further plans.
+fn select_plan(flags: &mut Flags) -> Option<Gap> {
+    let folder = PathBuf::from(flags.value("--plan")?);
+    let mut others = plan_folder::unused_beside(&folder);
+    others.retain(|path| plan_folder::has_plan(path));
+    let gap = plan_folder::skipped("--plan", &folder, &others)?;
+    *flags = flags.with("--plan", plans::plan_file(&folder));
+    Some(gap)
 }
 
 fn check_limits(task: &Task, world: &World) -> io::Result<()> {

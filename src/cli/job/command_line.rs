@@ -11,6 +11,7 @@ use clap::error::ErrorKind;
 use clap::{Args, Command, FromArgMatches};
 
 use super::flags::{Flags, one_line, values_of};
+use super::nodes::is_own_node;
 use super::options::{self, NO_PROJECT};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
@@ -31,6 +32,7 @@ pub(in crate::cli) struct CommandLine<'a> {
     pub(in crate::cli) typed: Vec<OsString>,
     pub(super) project: Project,
     warnings: Mutex<Vec<String>>,
+    gaps: Mutex<Gaps>,
 }
 
 impl<'a> CommandLine<'a> {
@@ -79,8 +81,7 @@ impl<'a> CommandLine<'a> {
         });
 
         let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
-        let line = Self { own, flags, typed, project, warnings: Mutex::default() };
-        line.warn(line.project.warnings.iter().cloned());
+        let line = Self { own, flags, typed, project, warnings: Mutex::default(), gaps: Mutex::default() };
         line.prepare().map_err(|error| exit_code(Err(error)))?;
         Ok((args, line))
     }
@@ -93,15 +94,35 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
+        self.warn(project.warnings.iter().cloned())?;
+        if project.skips_build {
+            self.add_gap(Gap::SkippedBuild);
+        }
         project.prepare(flags)
     }
 
-    /// Prints notes that say why the command can test less than the user expects.
-    pub(in crate::cli) fn warn(&self, notes: impl IntoIterator<Item = String>) {
-        for note in notes {
-            print_note(&note);
-            self.warnings.lock().expect("no thread panicked").push(note);
+    /// Prints probable mistakes in the flags, and keeps them for the file of `--junit`.
+    pub(in crate::cli) fn warn(&self, slips: impl IntoIterator<Item = String>) -> io::Result<()> {
+        for slip in slips {
+            self.note_slip(&slip)?;
+            self.warnings.lock().expect("no thread panicked").push(slip);
         }
+        Ok(())
+    }
+
+    /// Prints a probable mistake in the flags. With `--strict`, returns it as an error.
+    pub(in crate::cli) fn note_slip(&self, slip: &str) -> io::Result<()> {
+        if self.flags.has("--strict") {
+            return Err(invalid(format!("--strict refuses a probable mistake: {slip}")));
+        }
+        print_note(&slip);
+        Ok(())
+    }
+
+    /// Adds a gap to each test of this command. Prints it at once, because it can also explain a failure.
+    pub(in crate::cli) fn add_gap(&self, gap: Gap) {
+        print_note(&gap);
+        self.gaps.lock().expect("no thread panicked").add(gap);
     }
 
     /// Returns the notes of [`warn`](Self::warn), for the file of `--junit`.
@@ -111,8 +132,8 @@ impl<'a> CommandLine<'a> {
 
     /// Returns the gaps of each test of this command. `flags` select its nodes.
     pub(in crate::cli) fn gaps(&self, flags: &Flags) -> Gaps {
-        let mut gaps = Gaps::default();
-        if self.own.is_built_in(flags.has("--bin")) {
+        let mut gaps = self.gaps.lock().expect("no thread panicked").clone();
+        if self.own.is_built_in(flags.has("--bin")) && !flags.iter().any(is_own_node) {
             gaps.add(Gap::OwnNode);
         }
         gaps

@@ -39,9 +39,10 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let given = line.flags.without(&["--last"]);
     let test = test.filter(|flag| !given.has(&flag.name) || flag.name == "--node");
     let mut job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
-    // The plan is no change of the task, but the flags of its test can be.
+    // The plan and the seed are no change of the task, but the other flags of the test can be.
     if let Some(exercise) = &mut job.task {
         exercise.changes = task::changes(&exercise.task, &recorded, line)?;
+        exercise.omissions = Flags::default();
     }
     origin::check(None, Some(&origin), &job.program, line)?;
     job.check()?;

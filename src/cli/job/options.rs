@@ -82,6 +82,9 @@ impl JobArgs {
 // Where the results of `test`, `explore` and `grade` go.
 #[derive(Args)]
 pub(in crate::cli) struct OutputArgs {
+    /// Exit with status 2 if a pass has a gap, such as a changed task, and refuse probable mistakes in the flags
+    #[arg(long)]
+    pub(in crate::cli) strict: bool,
     #[allow(clippy::doc_markdown, reason = "the help is plain text")]
     /// Write the verdicts to this file as JUnit XML
     #[arg(long, value_name = "FILE")]

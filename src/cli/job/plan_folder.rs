@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::command_line::CommandLine;
 use super::plans::{PLAN_MEBIBYTES_MAX, plan_file, plan_files};
 use crate::cli::input::{is_json, read_text};
 use crate::cli::print::shell::quoted;
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::list;
+use crate::workbench::verdict::gap::Gap;
 
 /// Maximum files that a note names.
 const NAMES_MAX: usize = 10;
@@ -43,34 +45,50 @@ pub(super) fn files(path: &Path) -> io::Result<Option<Vec<PathBuf>>> {
     Ok(Some(files))
 }
 
-/// Returns the note of [`skipped`] for a folder whose `plan.json` runs alone.
-pub(in crate::cli) fn skipped_beside(path: &Path) -> Option<String> {
+/// Returns what is [`unused`] in a folder whose `plan.json` runs alone.
+pub(in crate::cli) fn unused_beside(path: &Path) -> Vec<PathBuf> {
     let plan = plan_file(path);
-    if !path.is_dir() || !plan.exists() {
-        return None;
-    }
-    skipped("--plan", path, &[plan, path.join(RESULTS)])
+    if path.is_dir() && plan.exists() { unused(path, &[plan, path.join(RESULTS)]) } else { Vec::new() }
 }
 
-/// Returns a note that names each `*.json` and each subfolder with a plan, except the `used` ones.
-pub(in crate::cli) fn skipped(flag: &str, folder: &Path, used: &[PathBuf]) -> Option<String> {
+/// Returns each `*.json` and each subfolder with a plan, except the `used` ones.
+pub(in crate::cli) fn unused(folder: &Path, used: &[PathBuf]) -> Vec<PathBuf> {
     let used: HashSet<_> = used.iter().collect();
-    let describe = |path: PathBuf| {
-        let name = quoted(path.file_name()?);
-        if path.is_dir() {
-            plan_files(&path).ok()?.iter().any(|file| is_plan(file)).then(|| name + "/")
-        } else {
-            is_json(&path).then_some(name)
-        }
-    };
-    let paths = folder.read_dir().ok()?.flatten().map(|entry| entry.path());
-    let mut names: Vec<_> = paths.filter(|path| !used.contains(path)).filter_map(describe).collect();
+    let paths = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    paths
+        .filter(|path| !used.contains(path) && if path.is_dir() { has_plan(path) } else { is_json(path) })
+        .collect()
+}
+
+/// Prints the entries of a folder that do not run. They are a gap if a plan is among them.
+pub(in crate::cli) fn note_skipped(flag: &str, folder: &Path, paths: &[PathBuf], line: &CommandLine<'_>) {
+    let Some(gap) = skipped(flag, folder, paths) else { return };
+    if paths.iter().any(|path| has_plan(path)) {
+        line.add_gap(gap);
+    } else {
+        print_note(&gap);
+    }
+}
+
+/// Returns the gap that names these entries of a folder, if there are any.
+pub(in crate::cli) fn skipped(flag: &str, folder: &Path, paths: &[PathBuf]) -> Option<Gap> {
+    if paths.is_empty() {
+        return None;
+    }
+    let name =
+        |path: &PathBuf| quoted(path.file_name().unwrap_or_default()) + if path.is_dir() { "/" } else { "" };
+    let mut names: Vec<_> = paths.iter().map(name).collect();
     names.sort();
     if names.len() > NAMES_MAX {
         let others = names.split_off(NAMES_MAX);
         names.push(format!("{} more", others.len()));
     }
-    (!names.is_empty()).then(|| format!("{flag} {} skips {}", quoted(folder.as_os_str()), list(names)))
+    Some(Gap::SkippedPlans { flag: format!("{flag} {}", quoted(folder.as_os_str())), names: list(names) })
+}
+
+/// Whether a path is a plan, or a folder with one.
+pub(in crate::cli) fn has_plan(path: &Path) -> bool {
+    is_plan(path) || plan_files(path).is_ok_and(|files| files.iter().any(|file| is_plan(file)))
 }
 
 /// Whether a file is meant as a plan. It can be damaged.

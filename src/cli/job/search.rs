@@ -35,7 +35,7 @@ const OF_TASK: [&str; 6] =
     ["-w", "--consistency-models", "--latency", "--availability", "--nemesis", "--node-count"];
 
 /// Flags that do not change the test of any seed, and so can differ between shards.
-const OF_ONE_SHARD: [&str; 19] = [
+const OF_ONE_SHARD: [&str; 20] = [
     "--shard",
     "--summary",
     "--store",
@@ -47,6 +47,7 @@ const OF_ONE_SHARD: [&str; 19] = [
     "--for",
     "--shrink",
     "--keep-going",
+    "--strict",
     "--json",
     "--verbose",
     "--junit-stable-names",
@@ -83,9 +84,9 @@ impl Search {
             return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
         }
         if let Some(plan) = &args.job.plan {
-            line.warn(plan_folder::skipped_beside(plan));
+            plan_folder::note_skipped("--plan", plan, &plan_folder::unused_beside(plan), line);
         } else if let Some(folder) = &args.regressions {
-            slips::check_regressions(folder, line);
+            slips::check_regressions(folder, line)?;
         }
         if let Some(reason) =
             args.job.plan.as_deref().and_then(Origin::read).and_then(|origin| origin.outcome.task_failure)

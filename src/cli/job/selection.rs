@@ -8,7 +8,7 @@ use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
 use super::{last, origin, plan_folder, slips, task};
-use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::with_path;
@@ -39,7 +39,7 @@ impl<'a> Jobs<'a> {
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
             if spread != Distribution::Constant && !has_latency {
-                print_note(&"--latency-dist has no effect without --latency");
+                line.note_slip("--latency-dist has no effect without --latency")?;
             }
             job.check().map(|()| job)
         };
@@ -61,10 +61,10 @@ impl<'a> Jobs<'a> {
 
         let Some(path) = &args.job.plan else { return Ok(Self::Tests(vec![job(flags)?])) };
         let Some(files) = plan_folder::files(path)? else {
-            line.warn(plan_folder::skipped_beside(path));
+            plan_folder::note_skipped("--plan", path, &plan_folder::unused_beside(path), line);
             return Ok(Self::Tests(vec![job(flags)?]));
         };
-        line.warn(plan_folder::skipped("--plan", path, &files));
+        plan_folder::note_skipped("--plan", path, &plan_folder::unused(path, &files), line);
         origin::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;

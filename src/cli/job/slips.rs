@@ -71,8 +71,7 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
         ));
     }
 
-    line.warn(find(args, &line.flags, &line.typed));
-    Ok(())
+    line.warn(find(args, &line.flags, &line.typed))
 }
 
 /// Describes the probable mistakes in the flags of a test. `args` and `flags` result from the `typed` words.
@@ -173,12 +172,13 @@ fn flag_after_hyphens(typed: &[OsString]) -> Option<String> {
 }
 
 /// Notes a missing folder of `--regressions`. A project lacks its default folder until the first failure.
-pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) {
+pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) -> io::Result<()> {
     let is_default = folder.ends_with(REGRESSIONS) && values_of("--regressions", &line.typed).is_empty();
     if !is_default && !folder.exists() {
         let folder = quoted(folder.as_os_str());
-        line.warn([format!("--regressions {folder}: there is no such folder yet, so no saved plan runs")]);
+        line.warn([format!("--regressions {folder}: there is no such folder yet, so no saved plan runs")])?;
     }
+    Ok(())
 }
 
 /// Refuses a plan that follows the value of `--plan`, as after a shell has expanded `--plan saved/*.json`.

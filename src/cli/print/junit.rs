@@ -22,7 +22,13 @@ pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
 /// Adds to a pass the reasons why it shows little about the user's program, and then notes.
 pub(in crate::cli) fn with_gaps(outcome: CaseOutcome, gaps: &Gaps, notes: &[String]) -> CaseOutcome {
     let lines: Vec<_> = gaps.lines().chain(notes.iter().map(|note| format!("note: {note}"))).collect();
-    if outcome.is_passed() && !lines.is_empty() { CaseOutcome::Unverified(lines.join("\n")) } else { outcome }
+    if !outcome.is_passed() || lines.is_empty() {
+        outcome
+    } else if gaps.is_empty() {
+        CaseOutcome::Noted(lines.join("\n"))
+    } else {
+        CaseOutcome::Unverified(lines.join("\n"))
+    }
 }
 
 /// Returns the result of a test, with its first reason and its next step. `footer` follows them.

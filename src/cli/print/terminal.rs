@@ -11,6 +11,7 @@ use crate::cli::print::shell::program_name;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::printable;
+use crate::workbench::verdict::gap::NOT_VERIFIED;
 
 /// Exit status for invalid arguments, as in Jepsen.
 pub(in crate::cli) const INVALID_ARGUMENTS: u8 = 254;
@@ -30,6 +31,15 @@ pub(in crate::cli) const fn verdict_status(verdict: Verdict) -> u8 {
         Verdict::Invalid => 1,
         Verdict::Unknown => 2,
     }
+}
+
+/// Returns the exit status of a command, which `--strict` raises for a pass with a gap. Prints that reason.
+pub(in crate::cli) fn strict_status(status: u8, is_strict: bool, has_gap: bool) -> ExitCode {
+    if status == 0 && is_strict && has_gap {
+        print_error(&format_args!("the pass is {NOT_VERIFIED}, so --strict gives exit status 2"));
+        return verdict_status(Verdict::Unknown).into();
+    }
+    status.into()
 }
 
 /// Writes machine-readable output to stdout.

@@ -16,7 +16,7 @@ use super::job::task::{Exercise, SUITE};
 use super::job::test::Job;
 use super::job::test_args::TestArgs;
 use super::print::junit;
-use super::print::terminal::verdict_status;
+use super::print::terminal::{strict_status, verdict_status};
 use super::print::text::Text;
 use super::store::clean;
 use crate::reactor;
@@ -57,7 +57,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
     if status.is_ok() {
         args.output.browser.open();
     }
-    status.map(ExitCode::from)
+    Ok(strict_status(status?, args.output.strict, !runner.gaps.is_empty()))
 }
 
 /// Runs jobs until one fails, and returns the last exit status.

@@ -190,7 +190,7 @@ impl<'a> Runner<'a> {
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = gaps.map(Gap::line).collect();
         // A task can require more than a valid test, and has its own last line.
-        if job.task.is_none() && !outcome.gaps.iter().any(Gap::is_of_run) {
+        if job.task.is_none() && !outcome.gaps.iter().any(|gap| gap.is_of_run() || self.args.output.strict) {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }
         lines

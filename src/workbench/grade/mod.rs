@@ -419,7 +419,7 @@ impl Conversation {
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
         match self.run(Command::new(program), args, timeout, is_stopped) {
-            CaseOutcome::Passed | CaseOutcome::Unverified(_) => Ok(()),
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) | CaseOutcome::Noted(_) => Ok(()),
             CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Err(reason),
         }
     }

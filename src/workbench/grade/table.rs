@@ -98,7 +98,7 @@ impl Graded<'_> {
     /// Returns `pass`, `fail` or `error`.
     pub(crate) const fn word(&self) -> &'static str {
         match self.outcome {
-            CaseOutcome::Passed | CaseOutcome::Unverified(_) => "pass",
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) | CaseOutcome::Noted(_) => "pass",
             CaseOutcome::Failed(_) => "fail",
             CaseOutcome::Error(_) => "error",
         }
@@ -166,7 +166,7 @@ impl Graded<'_> {
     /// Why the task is not passed.
     pub(crate) fn reason(&self) -> Option<&str> {
         match &self.outcome {
-            CaseOutcome::Passed | CaseOutcome::Unverified(_) => None,
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) | CaseOutcome::Noted(_) => None,
             CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Some(reason),
         }
     }

@@ -26,13 +26,15 @@ pub enum CaseOutcome {
     Failed(String),
     /// The case has no verdict for this reason.
     Error(String),
-    /// The case passed, but shows little for this reason.
+    /// The case passed, but shows little for this reason. The file lists it as skipped.
     Unverified(String),
+    /// The case passed, with this remark.
+    Noted(String),
 }
 
 impl CaseOutcome {
     pub(crate) const fn is_passed(&self) -> bool {
-        matches!(self, Self::Passed | Self::Unverified(_))
+        matches!(self, Self::Passed | Self::Unverified(_) | Self::Noted(_))
     }
 }
 
@@ -43,7 +45,9 @@ impl CaseOutcome {
 pub fn junit(suite: &str, cases: &[Case]) -> io::Result<String> {
     let failures = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Failed(_))).count();
     let errors = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Error(_))).count();
-    let counts = format!(r#"tests="{}" skipped="0" failures="{failures}" errors="{errors}""#, cases.len());
+    let skipped = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Unverified(_))).count();
+    let counts =
+        format!(r#"tests="{}" skipped="{skipped}" failures="{failures}" errors="{errors}""#, cases.len());
 
     let mut xml = Vec::new();
     writeln!(xml, r#"<?xml version="1.0" encoding="UTF-8"?>"#)?;
@@ -64,12 +68,13 @@ fn write_case(xml: &mut Vec<u8>, suite: &str, case: &Case) -> io::Result<()> {
 
     writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#)?;
     match &case.outcome {
-        CaseOutcome::Passed => {}
+        CaseOutcome::Passed | CaseOutcome::Noted(_) => {}
         CaseOutcome::Failed(reason) => write_reason(xml, "failure", reason)?,
         CaseOutcome::Error(reason) => write_reason(xml, "error", reason)?,
-        CaseOutcome::Unverified(reason) => {
-            writeln!(xml, "            <system-out>{}</system-out>", escaped(reason))?;
-        }
+        CaseOutcome::Unverified(reason) => write_reason(xml, "skipped", reason)?,
+    }
+    if let CaseOutcome::Unverified(text) | CaseOutcome::Noted(text) = &case.outcome {
+        writeln!(xml, "            <system-out>{}</system-out>", escaped(text))?;
     }
     writeln!(xml, "        </testcase>")
 }

@@ -14,7 +14,14 @@ pub(crate) const NOT_VERIFIED: &str = "not verified";
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(from = "String", into = "String")]
 pub(crate) enum Gap {
+    /// The nodes are messenger's own, and no flag has asked for them.
     OwnNode,
+    SkippedBuild,
+    /// The flag that names a folder of plans, and a list of those that have not run.
+    SkippedPlans {
+        flag: String,
+        names: String,
+    },
     ProgramOnPath {
         submission: String,
         program: String,
@@ -53,6 +60,10 @@ impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::OwnNode => f.write_str("the nodes are messenger's own; use --bin to test yours"),
+            Self::SkippedBuild => {
+                f.write_str("--bin skips the build of messenger.toml: omit it to test the present source")
+            }
+            Self::SkippedPlans { flag, names } => write!(f, "{flag} skips {names}"),
             Self::ProgramOnPath { submission, program } => {
                 write!(f, "{submission} has no file {program}, so the program on PATH ran")
             }

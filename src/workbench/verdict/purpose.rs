@@ -30,24 +30,24 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
 
-/// Returns why a valid test of a short or saved plan does not show that its failure is mended. A crash at the start is
-/// reduced to a plan without operations.
+/// Returns why a valid test of a short or saved plan does not show that its failure is mended.
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) fn gap_of_plan(world: &World, planned_operations: usize) -> Option<Gap> {
     let is_short = planned_operations <= OPERATIONS_MAX;
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
-    if planned_operations == 0 {
+    let is_from_search = world.settings().search.requires_progress;
+    // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.
+    if planned_operations == 0 && !is_from_search {
         return Some(Gap::EmptyPlan);
     }
     if is_short && started().count() < planned_operations {
         return Some(Gap::UnstartedOperation);
     }
-    if is_short && !started().any(has_result) {
+    if is_short && planned_operations > 0 && !started().any(has_result) {
         return Some(Gap::NoSuccess);
     }
 
     let fault = super::effects::idle_kinds(world).next()?;
-    let is_from_search = world.settings().search.requires_progress;
     // A long plan of a search can have faults that its failure does not need.
     let are_all_idle = super::effects::by_kind(world).all(|kind| kind.is_idle());
     (is_short || (is_from_search && are_all_idle)).then_some(Gap::IdleFault { fault, is_from_search })

@@ -17,7 +17,7 @@ pub(super) const WITHOUT_KEY: [&str; 9] =
     ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
 
 /// What `grade` uses apart from the program. The other settings belong to its tasks.
-const OF_GRADE: [&str; 12] = [
+const OF_GRADE: [&str; 13] = [
     "sim",
     "hosts",
     "isolate",
@@ -28,6 +28,7 @@ const OF_GRADE: [&str; 12] = [
     "junit",
     "junit-stable-names",
     "open",
+    "strict",
     "store",
     "store-limit",
 ];
@@ -48,6 +49,7 @@ pub(super) fn is_used_by(subcommand: &str, key: &str) -> bool {
         "grade" => PROGRAM.contains(&key) || OF_GRADE.contains(&key),
         "bench" => PROGRAM.contains(&key) || key == "store",
         "logs" | "serve" | "clean" => key == "store",
+        "merge" => key == "strict",
         _ => false,
     }
 }
@@ -86,7 +88,8 @@ impl<'a> Given<'a> {
 
     /// Whether the subcommand can use a key of the file.
     pub(super) fn needs_file(&self) -> bool {
-        !self.flags.has(NO_PROJECT) && (self.flag("bin").is_some() || self.leaves("store"))
+        !self.flags.has(NO_PROJECT)
+            && (self.flag("bin").is_some() || self.leaves("store") || self.leaves("strict"))
     }
 
     pub(super) fn flag(&self, key: &str) -> Option<&'a Arg> {

@@ -34,6 +34,7 @@ pub(super) struct Project {
     pub(super) build: Option<Build>,
     /// Why the command can test another program than the user expects.
     pub(super) warnings: Vec<String>,
+    pub(super) skips_build: bool,
     /// The key `sim = true`, if it applies to the program of the file.
     sim: Option<Entry>,
 }
@@ -57,7 +58,9 @@ impl Project {
 pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<OsString>, Project)> {
     let unchanged = || Ok((typed.to_vec(), Project::default()));
     let command = typed.first().and_then(|name| program.find_subcommand(name));
-    let Some(command) = command.filter(|command| keys::is_used_by(command.get_name(), "store")) else {
+    let has_keys =
+        |command: &&Command| ["store", "strict"].iter().any(|key| keys::is_used_by(command.get_name(), key));
+    let Some(command) = command.filter(has_keys) else {
         return unchanged();
     };
     let here = Path::new("");
@@ -73,10 +76,14 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let typed_in = env::current_dir().unwrap_or_default();
     let file = folder.as_deref().unwrap_or(here).join(PROJECT_FILE);
     let read = || file::read(&file, &keys::all(program));
+    if command.get_name() == "merge" {
+        let entries = if folder.as_deref().is_none_or(place::is_own) { read()? } else { Vec::new() };
+        return Ok((add_keys(&mut given, entries, None)?.0, Project::default()));
+    }
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
-            let warnings = Vec::from_iter(skipped_build(&read().unwrap_or_default(), folder, &given.flags));
-            return Ok((typed.to_vec(), Project { warnings, ..Project::default() }));
+            let skips_build = skips_build(&read().unwrap_or_default(), folder, &given.flags);
+            return Ok((typed.to_vec(), Project { skips_build, ..Project::default() }));
         }
         if !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())? {
             return unchanged();
@@ -85,26 +92,23 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
 
     let entries = read()?;
-    let mut warnings = Vec::from_iter(skipped_build(&entries, here, &given.flags));
+    let skips_build = skips_build(&entries, here, &given.flags);
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
         announce(&file, &entries, &Flags::of(&command, &matches), given.flag("bin").is_some())?;
     }
-    if let Some(folder) = &folder {
-        warnings.extend(namesake(&entries, &typed_in, folder));
-    }
+    let warnings = Vec::from_iter(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, warnings, sim }))
+    Ok((words, Project { folder, build, warnings, skips_build, sim }))
 }
 
-/// Returns a note if `--bin` names the project's own program, which can be older than its source.
-fn skipped_build(entries: &[Entry], folder: &Path, flags: &Flags) -> Option<String> {
-    let typed = Path::new(flags.value("--bin")?).canonicalize().ok()?;
-    let own = folder.join(find(entries, "bin")?.text().ok()?).canonicalize().ok()?;
-    (own == typed && find(entries, "build").is_some() && !flags.has("--submissions"))
-        .then(|| format!("--bin skips the build of {PROJECT_FILE}: omit it to test the present source"))
+/// Whether `--bin` names the project's own program, which can be older than its source.
+fn skips_build(entries: &[Entry], folder: &Path, flags: &Flags) -> bool {
+    let typed = flags.value("--bin").and_then(|bin| Path::new(bin).canonicalize().ok());
+    let own = find(entries, "bin").and_then(|bin| folder.join(bin.text().ok()?).canonicalize().ok());
+    own.is_some() && own == typed && find(entries, "build").is_some() && !flags.has("--submissions")
 }
 
 /// Returns a note if the user's folder has a file with the name of the project's program.

@@ -25,15 +25,21 @@ pub(super) fn above(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Whether the file of a folder belongs to the user. In a folder such as `/tmp`, another user could choose the build.
-///
-/// A command that `tests_nodes` without `-w` relies on the project. It gets an error, because it would pass with messenger's own node.
-pub(super) fn is_trusted(folder: &Path, flags: &Flags, tests_nodes: bool) -> io::Result<bool> {
+pub(super) fn is_own(folder: &Path) -> bool {
     let file = folder.join(PROJECT_FILE);
     let is_own =
         |metadata: io::Result<Metadata>| metadata.is_ok_and(|metadata| metadata.uid() == geteuid().as_raw());
-    if is_own(file.symlink_metadata()) && is_own(file.metadata()) {
+    is_own(file.symlink_metadata()) && is_own(file.metadata())
+}
+
+/// Like [`is_own`], with a note about the file of another user.
+///
+/// A command that `tests_nodes` without `-w` relies on the project. It gets an error, because it would pass with messenger's own node.
+pub(super) fn is_trusted(folder: &Path, flags: &Flags, tests_nodes: bool) -> io::Result<bool> {
+    if is_own(folder) {
         return Ok(true);
     }
+    let file = folder.join(PROJECT_FILE);
 
     let problem =
         format!("{} belongs to another user: to use it, run the command in its folder", file.display());
