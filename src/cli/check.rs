@@ -123,6 +123,10 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
 
+    if let Some(folder) = &args.report {
+        fs::create_dir_all(folder).map_err(with_path(folder)).map_err(with_flag("--report"))?;
+    }
+
     let Recorded { mut histories, names } = recorded;
     let history_count = histories.len();
     let names = Arc::new(names);
@@ -144,7 +148,6 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
-        fs::create_dir_all(folder).map_err(with_path(folder)).map_err(with_flag("--report"))?;
         let title = args.file.display().to_string();
         let Checked { history, judgement, .. } = worst;
         let protect = |name: &str| protect_report(folder, name);

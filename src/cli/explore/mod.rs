@@ -67,9 +67,6 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let store = Store::new(&args.output.store.path);
     let plan = args.job.plan.as_deref().map(without_links);
     let has_cut_plan = search.has_cut_plan();
-    if args.summary.as_ref().is_some_and(|file| file.starts_with(&store.path)) {
-        store.create()?;
-    }
     let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
     findings.gaps = search.gaps(&line.flags, line);
@@ -81,7 +78,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let conclusion = search.seeds(line, |note| print_line(args, note)).and_then(|(program, seeds)| {
         (workload, is_virtual) = (seeds.swarm.workload, program.is_virtual);
         let output = Output::new(&search, line, &program, &store, &summary, &seeds)?;
-        let mut conclusion = explore(&output, seeds, &mut findings)?;
+        let mut conclusion = store.update_list_during(|| explore(&output, seeds, &mut findings))?;
         if has_cut_plan && conclusion.verdict == Verdict::Valid {
             return Err(io::Error::other(CUT_PLAN));
         }
@@ -112,7 +109,9 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
             &findings.gaps,
             &[line.warnings(), lines::unobserved(&findings).collect()].concat(),
         );
-        junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
+        let mut cases = vec![Case { name, took: started.elapsed(), outcome }];
+        cases.extend(written.as_ref().err().map(|error| junit::error("--summary", error)));
+        junit::write(path, workload.name(), &cases)?;
     }
     if let Err(error) = &conclusion {
         pass_on_signal(is_virtual, Some(error));

@@ -53,8 +53,6 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
 
     let submissions = submission::find(args, &args.bin.clone().unwrap_or_else(|| own.command()))?;
-    check_folder("--csv", args.csv.as_deref())?;
-    check_folder("--junit", args.output.junit.as_deref())?;
     let store = Store::new(&args.output.store.path);
     if args.submissions.is_some() {
         check_own_page(&args.page(), "grades")
@@ -89,24 +87,20 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
 
     // An error of one output must not prevent the others.
-    let written = write_files(args, line, &table, &tasks);
+    let written = write_files(args, &table);
     if args.submissions.is_some() {
         store.note_change();
     }
     clean::finish(&store, args.output.store_limit, None);
-    print_result(args, &table, &tasks).and(written)?;
+    let written = print_result(args, &table, &tasks).and(written);
+    if let Some(path) = &args.output.junit {
+        let mut cases = output::junit_cases(args, line, &table, &tasks);
+        cases.extend(written.as_ref().err().map(|error| junit::error("grade", error)));
+        junit::write(path, &args.suite_name(), &cases)?;
+    }
+    written?;
     open_page(args, &table);
     Ok(strict_status(u8::from(!table.is_passed()), args.output.strict, !table.gaps().is_empty()))
-}
-
-/// Checks that a file of the results can be created, because grading can take hours.
-fn check_folder(flag: &str, file: Option<&Path>) -> io::Result<()> {
-    let Some(file) = file else { return Ok(()) };
-    let has_folder = file.parent().is_some_and(|folder| Path::new(".").join(folder).is_dir());
-    if file.is_dir() || !has_folder {
-        return Err(invalid(format!("{flag} {}: expected a file in an existing folder", file.display())));
-    }
-    Ok(())
 }
 
 /// Prints a note for each way in which a wrong program can get points.
@@ -217,24 +211,13 @@ fn grade_in_order<'a>(
     });
 }
 
-fn write_files(
-    args: &GradeArgs,
-    line: &CommandLine<'_>,
-    table: &Table<'_>,
-    tasks: &[Checked<'_>],
-) -> io::Result<()> {
+fn write_files(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {
     let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
     let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
-    let write_cases =
-        |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, line, table, tasks));
     let write_page =
         |_| fs::write(args.page(), page(table, &args.output.store.path)).map_err(with_path(&args.page()));
 
-    let written = [
-        args.csv.as_deref().map(write_csv),
-        args.output.junit.as_deref().map(write_cases),
-        args.submissions.as_ref().map(write_page),
-    ];
+    let written = [args.csv.as_deref().map(write_csv), args.submissions.as_ref().map(write_page)];
     written.into_iter().flatten().collect()
 }
 

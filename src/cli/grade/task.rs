@@ -106,6 +106,7 @@ impl Grader<'_> {
             "--isolate",
             "--patience",
             "--test-timeout",
+            "--store",
             NODE_ARGS,
         ];
         given.only(&[POSITIONAL]).with("--task", task).chain(&given.only(&kept))
@@ -239,7 +240,7 @@ impl Attempt<'_> {
                 "grade",
                 &self.grader.flags(task).with("--seed", seed.to_string()).with("--seeds", "1"),
             ),
-            None => line.command("test", flags),
+            None => line.command("test", &flags.chain(&line.flags.only(&["--store"]))),
         }
     }
 

@@ -94,6 +94,7 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
+        result_files::create(flags)?;
         self.warn(project.warnings.iter().cloned())?;
         if project.skips_build {
             self.add_gap(Gap::SkippedBuild);
@@ -181,7 +182,8 @@ impl<'a> CommandLine<'a> {
     }
 
     fn command_in(&self, folder: &Path, program: &str, subcommand: &str, flags: &Flags) -> String {
-        let has_project = self.own.only.is_none() && project::could_apply(folder, flags);
+        let has_project =
+            self.own.only.is_none() && project::could_apply(folder, flags, self.flags.has(NO_PROJECT));
         let switch = Flags::default().with_switch(NO_PROJECT, has_project);
         format!("{program} {subcommand} {}", switch.chain(&flags.without(&[NO_PROJECT])))
     }

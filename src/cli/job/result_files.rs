@@ -8,7 +8,7 @@ use super::flags::Flags;
 use super::plans::plan_file;
 use crate::cli::print::junit;
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::cli::store::replace_file;
+use crate::cli::store::{Store, replace_file};
 use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::format::with_path;
 
@@ -63,7 +63,7 @@ impl Kind {
 pub(super) fn revoke_success(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::Result<()> {
     let earlier = |kind: Kind| path_of(kind.flag).filter(|path| has_content(path) && kind.is_in(path));
     if let Some(path) = earlier(JUNIT) {
-        junit::write(&path, "messenger", &[junit::error("messenger", &NO_RESULTS)])?;
+        write_no_results(&path)?;
     }
     if let Some(path) = earlier(SUMMARY) {
         let field = |value: &str| format!("\n  \"error\": {value}");
@@ -71,6 +71,32 @@ pub(super) fn revoke_success(path_of: impl Fn(&str) -> Option<PathBuf>) -> io::R
         if let Some((before, after)) = text.split_once(&field("null")) {
             let revoked = [before, &field(&format!("\"{NO_RESULTS}\"")), after].concat();
             replace_file(&path, &revoked).map_err(with_path(&path))?;
+        }
+    }
+    Ok(())
+}
+
+fn write_no_results(path: &Path) -> io::Result<()> {
+    junit::write(path, "messenger", &[junit::error("messenger", &NO_RESULTS)])
+}
+
+/// Creates the folders of the files before the work begins. The file of `--junit` has an error until there is a verdict.
+pub(super) fn create(flags: &Flags) -> io::Result<()> {
+    let store = Store::new(flags.value("--store").map_or(Path::new("store"), Path::new));
+    for Kind { flag, .. } in [JUNIT, SUMMARY, CSV] {
+        let Some(path) = flags.value(flag).map(Path::new) else { continue };
+        if path.starts_with(&store.path) {
+            store.create()?;
+        }
+        let refuse = |problem: String| invalid(format!("{flag} {}: {problem}", path.display()));
+        fs::create_dir_all(path.parent().unwrap_or(path))
+            .map_err(|error| refuse(format!("cannot create its folder: {error}")))?;
+        if path.is_dir() {
+            return Err(refuse("found a folder, expected a file".to_owned()));
+        }
+        // The reader of a stream would get two documents.
+        if flag == JUNIT.flag && !is_stream(path) {
+            write_no_results(path)?;
         }
     }
     Ok(())
@@ -144,9 +170,13 @@ fn back_up(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other(format!("{COPIES_MAX} other copies exist")))
 }
 
-/// Whether a path is a regular file that is not empty. `/dev/stdout` can lead to one, and does not count.
+/// Whether a path is a regular file that is not empty.
 fn has_content(path: &Path) -> bool {
-    let is_stream =
-        ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|name| path.starts_with(name));
-    !is_stream && path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0)
+    !is_stream(path) && path.metadata().is_ok_and(|metadata| metadata.len() > 0)
+}
+
+/// Whether a path is something else than a regular file. `/dev/stdout` can lead to one, and still counts.
+fn is_stream(path: &Path) -> bool {
+    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|name| path.starts_with(name))
+        || path.metadata().is_ok_and(|metadata| !metadata.is_file())
 }

@@ -280,7 +280,7 @@ pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &Com
         }
     }
     let test = Flags::default().with("--plan", plan).with_switch("--sim", program.is_virtual);
-    line.command("test", &test.chain(&nodes))
+    line.command("test", &test.chain(&line.flags.only(&["--store"])).chain(&nodes))
 }
 
 /// Decides whether tests of a program run in virtual time.

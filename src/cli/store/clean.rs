@@ -10,6 +10,7 @@ use clap::Args;
 use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
 use super::failure::{Failure, has_begun_since};
 use super::folder::{SUBMISSIONS, Store, StoreArgs, after_time, write_list};
+use super::leftovers;
 use super::size::{self, megabytes};
 use crate::cli::print::terminal::{print_error, print_styled};
 use crate::cli::print::text::Text;
@@ -61,7 +62,12 @@ pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
         result?;
         lines.push(format!("removed {removed}, freed {freed} and kept {kept}"));
     }
-    print_styled(&Text::from_iter(lines))
+    print_styled(&Text::from_iter(lines))?;
+
+    let leftovers = leftovers::remove(&store.path, args.dry_run)?;
+    let verb = if args.dry_run { "would remove" } else { "removed" };
+    let line = |path: &PathBuf| format!("{verb} {}, which a killed command has left", path.display());
+    print_styled(&leftovers.iter().map(line).collect())
 }
 
 struct Report {

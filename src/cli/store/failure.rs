@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io::{self, BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
 
@@ -45,10 +44,6 @@ pub(in crate::cli) enum Repetition {
 
 /// Makes a task the newest failure of a store. An error is only printed, so that the exit status is the verdict.
 pub(in crate::cli) fn record_task(store: &Store, name: &str, repetition: Repetition) {
-    /// The threads of a grade write the same temporary file.
-    static WRITING: Mutex<()> = Mutex::new(());
-
-    let _writing = WRITING.lock().expect("no thread panicked");
     let path = store.path.join(FAILED_TASK);
     let write = || {
         if path.symlink_metadata().is_ok() && read_task(&store.path).is_none() {

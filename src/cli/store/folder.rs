@@ -4,18 +4,23 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::SystemTime;
-use std::{fs, process};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, SystemTime};
+use std::{fs, thread};
 
 use clap::Args;
 
 use crate::cli::print::terminal::{print_error, print_note};
 use crate::workbench::report::runs::write_index;
+use crate::workbench::report::temporary;
 use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
 
 /// The folder of a store that has a further store for each submission of a grade.
 pub(in crate::cli) const SUBMISSIONS: &str = "submissions";
+
+/// Time between two updates of the list of tests during a search. Each update reads up to a thousand reports.
+const LIST_INTERVAL: Duration = Duration::from_secs(3);
 
 // The options of each subcommand that reads the project file.
 #[derive(Args)]
@@ -99,9 +104,26 @@ impl Store {
 
     /// Writes the list of tests, if this command has changed it. An error is only printed.
     pub(in crate::cli) fn update_list(&self) {
-        if self.is_list_old.load(Ordering::Relaxed) {
+        if self.is_list_old.swap(false, Ordering::Relaxed) {
             write_list(&self.path);
         }
+    }
+
+    /// Runs `work`, and updates the list of tests at intervals meanwhile.
+    pub(in crate::cli) fn update_list_during<T>(&self, work: impl FnOnce() -> T) -> T {
+        thread::scope(|scope| {
+            // The end of `work` drops the sender, also in a panic.
+            let (_sender, receiver) = mpsc::channel::<()>();
+            scope.spawn(move || {
+                while receiver.recv_timeout(LIST_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    // The last update of the command prints an error that remains.
+                    if self.is_list_old.swap(false, Ordering::Relaxed) && write_index(&self.path).is_err() {
+                        self.note_change();
+                    }
+                }
+            });
+            work()
+        })
     }
 
     fn link(&self, parent: &Path, name: &str, report: &Path) {
@@ -167,10 +189,7 @@ pub(in crate::cli) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
     }
 
     fs::create_dir_all(path.parent().unwrap_or(path))?;
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(format!(".{}.part", process::id()));
-    fs::write(&unfinished, text)?;
-    fs::rename(&unfinished, path)
+    temporary::replace(path, text)
 }
 
 #[cfg(test)]
@@ -182,7 +201,8 @@ mod tests {
 
     #[test]
     fn tests_of_the_same_millisecond_have_different_folders() {
-        let store = Store::new(&std::env::temp_dir().join(format!("messenger-folders-{}", process::id())));
+        let store =
+            Store::new(&std::env::temp_dir().join(format!("messenger-folders-{}", std::process::id())));
         let folders: BTreeSet<_> = (0..100).map(|_| store.create_report(&Echo).unwrap()).collect();
         fs::remove_dir_all(store.path).unwrap();
         let has_second = folders.iter().any(|folder| folder.to_str().unwrap().ends_with("-2"));

@@ -7,6 +7,7 @@ pub(super) mod clean;
 mod contents;
 pub(super) mod failure;
 mod folder;
+mod leftovers;
 pub(super) mod size;
 
 pub(super) use self::folder::{SUBMISSIONS, Store, StoreArgs, replace_file};

@@ -22,7 +22,7 @@ use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
-use crate::workbench::report::junit::Case;
+use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::Results;
@@ -33,6 +33,8 @@ use crate::workbench::world::plan::Plan;
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+
+const INCOMPLETE: &str = "the report is incomplete";
 
 /// The tests of one command.
 pub(super) struct Runner<'a> {
@@ -170,7 +172,7 @@ impl<'a> Runner<'a> {
             print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), &last_lines))?;
         }
         if let Err(error) = written {
-            print_error(&format_args!("the report is incomplete: {error}"));
+            print_error(&format_args!("{INCOMPLETE}: {error}"));
             return Ok(NO_VERDICT);
         }
         late_signal?;
@@ -264,11 +266,11 @@ impl<'a> Runner<'a> {
         } else {
             (format!("{subject} with seed {seed}"), None)
         };
-        Case {
-            name,
-            took,
-            outcome: junit::with_gaps(junit::outcome(outcome, footer), &outcome.gaps, &self.line.warnings()),
-        }
+        let result = match &ended.written {
+            Err(error) if outcome.is_passed() => CaseOutcome::Error(format!("{INCOMPLETE}: {error}")),
+            _ => junit::outcome(outcome, footer),
+        };
+        Case { name, took, outcome: junit::with_gaps(result, &outcome.gaps, &self.line.warnings()) }
     }
 
     /// Returns `None` if the output has its full form.

@@ -16,6 +16,7 @@ mod recordings;
 pub mod runs;
 pub mod store;
 mod summary;
+pub(crate) mod temporary;
 mod timeline;
 
 use std::path::Path;

@@ -12,6 +12,7 @@ use super::header::verdict_label;
 use super::html::head;
 use super::outcome::{Outcome, RESULTS, Status};
 use super::store::finished_reports;
+use super::temporary;
 use crate::json::text::beginning;
 use crate::workbench::text::format::{brief, counted, printable, thousands, with_path};
 
@@ -64,10 +65,8 @@ pub fn write_index(store: &Path) -> io::Result<()> {
     let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
 
     // Replace the page atomically, so that a browser never loads an incomplete page.
-    let unfinished = store.join(format!(".index-{}.html", std::process::id()));
     let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file());
-    fs::write(&unfinished, page.into_string()).map_err(with_path(&unfinished))?;
-    fs::rename(&unfinished, index)
+    temporary::replace(&index, &page.into_string()).map_err(with_path(&index))
 }
 
 /// Returns the row of a test. `original` is the folder of its report before the reduction.

@@ -82,8 +82,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
-            let skips_build = skips_build(&read().unwrap_or_default(), folder, &given.flags);
-            return Ok((typed.to_vec(), Project { skips_build, ..Project::default() }));
+            return Ok(with_other_program(&given, &read().unwrap_or_default(), folder, typed));
         }
         if !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())? {
             return unchanged();
@@ -102,6 +101,28 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
     Ok((words, Project { folder, build, warnings, skips_build, sim }))
+}
+
+/// Returns the words of a command in a subfolder that names its own program. It uses only the store of the project.
+fn with_other_program(
+    given: &Given<'_>,
+    entries: &[Entry],
+    folder: &Path,
+    typed: &[OsString],
+) -> (Vec<OsString>, Project) {
+    let mut words = typed.to_vec();
+    if given.leaves("store")
+        && place::is_own(folder)
+        && let Ok(store) = store_words(entries, folder)
+    {
+        words.splice(1..1, store);
+    }
+    (words, Project { skips_build: skips_build(entries, folder, &given.flags), ..Project::default() })
+}
+
+fn store_words(entries: &[Entry], folder: &Path) -> io::Result<[OsString; 2]> {
+    let store = find(entries, "store").map_or(Ok("store"), Entry::text)?;
+    Ok(["--store".into(), folder.join(store).into()])
 }
 
 /// Whether `--bin` names the project's own program, which can be older than its source.
@@ -126,9 +147,11 @@ fn namesake(entries: &[Entry], typed_in: &Path, folder: &Path) -> Option<String>
     Some(format!("testing {}: to test the one in this folder, pass --bin", tested.display()))
 }
 
-/// Whether a command with these flags would read a project file in this folder.
-pub(super) fn could_apply(folder: &Path, flags: &Flags) -> bool {
-    place::has_file(folder) || (!selects_program(flags) && place::above(folder).is_some())
+/// Whether a project file would change a command with these flags in this folder.
+///
+/// In a subfolder, a command with its own program gets only the store, which matters if the user `has_ignored` the file.
+pub(super) fn could_apply(folder: &Path, flags: &Flags, has_ignored: bool) -> bool {
+    place::has_file(folder) || ((has_ignored || !selects_program(flags)) && place::above(folder).is_some())
 }
 
 /// Returns all words, and the entries that apply. `folder` is that of the file, if it is above the user's.
@@ -151,8 +174,7 @@ fn add_keys(
     }
     // The printed paths of reports have to be right in the user's folder.
     if let Some(folder) = folder.filter(|_| given.leaves("store")) {
-        let store = find(&entries, "store").map_or(Ok("store"), Entry::text)?;
-        words.extend(["--store".into(), folder.join(store).into()]);
+        words.extend(store_words(&entries, folder)?);
     }
 
     words.extend(given.flags.words());

@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
@@ -14,7 +13,7 @@ use crate::workbench::driver::traced::Originals;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::run_plan;
 use crate::workbench::interrupt;
-use crate::workbench::report::Report;
+use crate::workbench::report::{Report, temporary};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
@@ -66,7 +65,11 @@ pub(super) struct ProcessOutput {
 }
 
 /// A folder that is deleted when this value is dropped.
-struct Scratch(PathBuf);
+struct Scratch {
+    path: PathBuf,
+    /// Keeps `messenger clean` from removing the folder.
+    _lock: fs::File,
+}
 
 impl<'a> Runner<'a> {
     pub(crate) fn new(subject: &'a Subject<'a>, store: &'a Path) -> Self {
@@ -182,7 +185,7 @@ impl<'a> Runner<'a> {
         let folder = Scratch::create(self.store)?;
         let started = SystemTime::now();
         let mut run = |data: &Path, originals: Option<&mut Originals>| {
-            self.subject.run(world, data, &folder.0, originals, |world, _| {
+            self.subject.run(world, data, &folder.path, originals, |world, _| {
                 // Another test can already fail because of this one.
                 self.note_reach(world);
                 if !goes_on(world) {
@@ -257,7 +260,7 @@ fn move_aside(path: &Path, started: SystemTime, test: &Scratch) {
     let created = fs::symlink_metadata(path).and_then(|metadata| metadata.created());
     if created.is_ok_and(|created| created + STEP >= started) {
         let mut renamed = path.as_os_str().to_owned();
-        renamed.extend([".".as_ref(), test.0.file_name().unwrap_or_default()]);
+        renamed.extend([".".as_ref(), test.path.file_name().unwrap_or_default()]);
         // If this fails, the next test finds the file, as a second `messenger test` does.
         let _ = fs::rename(path, renamed);
     }
@@ -280,7 +283,7 @@ impl Run {
         let Some(ProcessOutput { folder, .. }) = &self.output else { return Ok(()) };
         for name in self.world.settings().node_numbers().map(|node| format!("n{node}.log")) {
             let copy = to.join(&name);
-            fs::copy(folder.0.join(name), &copy).map_err(with_path(&copy))?;
+            fs::copy(folder.path.join(name), &copy).map_err(with_path(&copy))?;
         }
         Ok(())
     }
@@ -300,22 +303,24 @@ impl ProcessOutput {
 
 impl Scratch {
     fn create(store: &Path) -> io::Result<Self> {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-
         // The names have a fixed length, because the length of a path can change a program's allocations.
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let path = store.join(format!("explore-{}-{number:010}", std::process::id()));
-        fs::create_dir_all(&path).map_err(with_path(&path))?;
-        Ok(Self(path))
+        let name = |number| store.join(format!("explore-{}-{number:010}", std::process::id()));
+        let create = |path: &Path| {
+            fs::create_dir_all(store)?;
+            fs::create_dir(path)?;
+            fs::File::open(path)
+        };
+        let (path, lock) = temporary::create_locked(name, create).map_err(with_path(store))?;
+        Ok(Self { path, _lock: lock })
     }
 
     fn data(&self) -> PathBuf {
-        self.0.join("data")
+        self.path.join("data")
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        let _ = fs::remove_dir_all(&self.path);
     }
 }
