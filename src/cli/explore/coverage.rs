@@ -10,7 +10,7 @@ use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 /// Returns the lines that name the injected kinds with and without an effect.
 pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
     let Coverage { tried, ineffective, idle_network, .. } = coverage;
-    let none = if ineffective.is_empty() { "no faults" } else { "no faults that had an effect" };
+    let none = if coverage.has_injected { "no faults that had an effect" } else { "no faults" };
     let names = if tried.is_empty() { none.to_owned() } else { join(tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
 

@@ -60,7 +60,9 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     if let Some(report) = args.job.plan.as_deref().filter(|_| search.last.is_some()) {
         print_line(args, &format!("reducing {}", report.display()))?;
     }
-    if let Some(task) = &search.task {
+    if let Some(task) = &search.task
+        && screen(args).is_none()
+    {
         print_line(args, &format!("task {}: {}", task.name, task.about))?;
     }
 
@@ -140,7 +142,8 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
 
     catch_signals()?;
     let first_seed = args.shard.seed(args.search_options(seeds.swarm.fixed.seed).first_seed, 0);
-    print_line(args, &format!("testing {}; seeds from {first_seed}", program.describe()))?;
+    let heading = program.heading(output.search.task.as_ref(), output.line, screen(args).is_some());
+    print_line(args, &format!("{heading}; seeds from {first_seed}"))?;
     let runner = Runner::new(&output.subject, &store.path);
     let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
         Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
@@ -206,11 +209,20 @@ fn search_and_print(
         text.push(lines::COMPARED.to_owned());
     }
     text.push(reason.clone());
-    text.extend(lines::without_clients(findings));
+    let is_brief = screen(args).is_some();
+    if !is_brief || seeds.operations.is_none() {
+        text.extend(lines::without_clients(findings));
+    }
     text.extend(lines::unobserved(findings).map(|note| format!("  {note}")));
     if findings.seeds > 0 {
-        let coverage = Coverage::new(&seeds.swarm.fixed, findings);
-        text.extend(coverage::lines(&coverage, runner.driver(), data_folder, screen(args).is_some()));
+        let mut coverage = Coverage::new(&seeds.swarm.fixed, findings);
+        if is_brief
+            && output.search.task.is_some()
+            && output.search.changes.only(&["--nemesis", "--fault"]).is_empty()
+        {
+            coverage.hide_idle_faults();
+        }
+        text.extend(coverage::lines(&coverage, runner.driver(), data_folder, is_brief));
     }
     text.extend(coverage::shared_starts(findings.shared_starts));
     print_lines(args, &text)?;

@@ -55,6 +55,7 @@ pub(super) struct Output<'a> {
     pub(super) subject: Subject<'a>,
     pub(super) store: &'a Store,
     summary: &'a SummaryFile<'a>,
+    pub(super) search: &'a Search,
     /// The failure of `--last`.
     pub(super) last: Option<&'a Origin>,
     /// Whether its test has failed in another way, as after a typo. Its reports then do not replace that failure.
@@ -81,6 +82,7 @@ impl<'a> Output<'a> {
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
         let started = Instant::now();
         Ok(Self {
+            search,
             args: &search.args,
             last: search.last.as_ref(),
             has_other_failure: AtomicBool::default(),

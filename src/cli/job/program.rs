@@ -8,10 +8,12 @@ use std::{env, io};
 use super::command_line::CommandLine;
 use super::options::{JobArgs, program};
 use super::own_node::{Choice, OwnNode};
+use super::project::PROJECT_FILE;
 use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::{Driver, Executable, Subject};
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::grade::Task;
 use crate::workbench::report::outcome;
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;
@@ -128,6 +130,22 @@ impl<'a> Program<'a> {
             Driver::RealTime if self.is_built_in() => name + " (use --bin to test yours)",
             Driver::RealTime => name,
         }
+    }
+
+    /// Returns the line before tests, without their seeds. On a terminal, it is the only one.
+    pub(in crate::cli) fn heading(
+        &self,
+        task: Option<&Task>,
+        line: &CommandLine<'_>,
+        is_brief: bool,
+    ) -> String {
+        if !is_brief {
+            return format!("testing {}", self.describe());
+        }
+        let task = task.map(|task| format!("task {}: ", task.number())).unwrap_or_default();
+        let project = if line.project.is_used { format!(" ({PROJECT_FILE})") } else { String::new() };
+        let time = if self.is_virtual { ", in virtual time" } else { "" };
+        format!("{task}testing {}{project}{time}", self.name())
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.

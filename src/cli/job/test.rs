@@ -125,6 +125,16 @@ impl<'a> Job<'a> {
         gaps
     }
 
+    /// Whether these are tests of an exercise, without other settings.
+    pub(in crate::cli) fn is_intended_task(&self) -> bool {
+        self.flags.has("--task") && self.task.as_ref().is_some_and(|exercise| exercise.changes.is_empty())
+    }
+
+    /// Whether a search has written the plan.
+    pub(in crate::cli) fn is_from_search(&self) -> bool {
+        self.plan.settings.search.requires_progress || self.origin.as_ref().is_some_and(Origin::is_reduced)
+    }
+
     /// Returns the plan of each test.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
         (0..self.count).map(|number| {

@@ -143,7 +143,8 @@ pub(in crate::cli) fn add_lines(screen: &mut Screen, lines: &Lines) {
     }
 
     texts(Kind::Overview).for_each(|total| screen.figure(total));
-    screen.group(Rank::Steps, texts(Kind::Experiment).map(str::to_owned), 2);
+    // The other lines of an experiment have its first difference, which is often a correct reaction.
+    screen.group(Rank::Steps, texts(Kind::Experiment).take(1).map(str::to_owned), 2);
     let stderr: Vec<_> = texts(Kind::Stderr).collect();
     let is_explained = lines.first(Kind::Mistake).or(lines.first(Kind::Logged)).is_some();
     let shown = stderr.len().min(if is_explained { TRACE_MAX } else { STDERR_MAX });

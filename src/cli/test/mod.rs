@@ -67,7 +67,9 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
             return run_one(runner, job);
         };
         let task = &exercise.task;
-        runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
+        if runner.screen().is_none() {
+            runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
+        }
 
         let status = runner.run(job)?;
         if status != 0 {

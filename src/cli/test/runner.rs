@@ -69,11 +69,14 @@ impl<'a> Runner<'a> {
 
         // On a terminal, the passed tests of a task have one line in all, and the first notes.
         let is_quiet = !self.args.task.is_empty() && self.screen().is_some();
+        if is_quiet {
+            self.show(&self.heading(job, job.plan.settings.seed, job.count))?;
+        }
         let mut has_shown_notes = false;
         for plan in job.plans() {
-            let (started, heading) = (Instant::now(), self.heading(job, &plan));
-            let is_announced = !is_quiet || self.cases.is_empty();
-            if is_announced {
+            let (started, seed) = (Instant::now(), plan.settings.seed);
+            let heading = self.heading(job, seed, 1);
+            if !is_quiet {
                 self.show(&heading)?;
             }
 
@@ -89,7 +92,7 @@ impl<'a> Runner<'a> {
                 continue;
             }
 
-            if !is_announced {
+            if is_quiet && seed != job.plan.settings.seed {
                 self.show(&heading)?;
             }
             let status = self.conclude(job, ended)?;
@@ -140,6 +143,12 @@ impl<'a> Runner<'a> {
             outcome.gaps = job.gaps(self.line);
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
+            if job.is_intended_task() {
+                outcome.lines.hide_choices_of_task();
+            }
+            if job.is_from_search() {
+                outcome.lines.hide_choices_of_plan(&results);
+            }
         }
 
         let written = recorded.and(report.write_in_store(&folder, &outcome));
@@ -239,11 +248,17 @@ impl<'a> Runner<'a> {
         text
     }
 
-    /// Returns the lines that are printed before a test.
-    fn heading(&self, job: &Job<'_>, plan: &Plan) -> Text {
-        let settings = &plan.settings;
+    /// Returns the lines that are printed before `count` tests.
+    fn heading(&self, job: &Job<'_>, seed: u64, count: u64) -> Text {
+        let settings = &job.plan.settings;
+        let seeds = if count == 1 {
+            format!("seed {seed}")
+        } else {
+            format!("seeds {seed} to {}", seed.wrapping_add(count - 1))
+        };
+        let task = job.task.as_ref().map(|exercise| &exercise.task);
         let mut screen = self.screen().unwrap_or_else(Screen::unlimited);
-        screen.line(&format!("testing {}; seed {}", job.program.describe(), settings.seed));
+        screen.line(&format!("{}; {seeds}", job.program.heading(task, self.line, self.screen().is_some())));
         for (number, name) in settings.node_numbers().zip(&settings.node_names) {
             screen.line(&format!("  n{number} is {name}"));
         }

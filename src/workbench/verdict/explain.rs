@@ -128,7 +128,7 @@ impl Results {
     }
 
     /// Lists the nodes that got no request.
-    fn describe_unused_nodes(&self) -> Option<String> {
+    pub(super) fn describe_unused_nodes(&self) -> Option<String> {
         const LISTED_MAX: usize = 10;
         let (unused, has_too_few_clients) = &self.unasked;
         unused.first()?;

@@ -1,6 +1,8 @@
 //! The verdict of a test, and its reasons.
 
 pub(crate) mod catalog;
+#[cfg(all(unix, feature = "cli"))]
+mod chosen;
 pub(crate) mod effects;
 mod errors;
 mod evidence;

@@ -19,6 +19,7 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
+use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::traced;
@@ -35,6 +36,8 @@ pub(super) struct Project {
     /// Why the command can test another program than the user expects.
     pub(super) warnings: Vec<String>,
     pub(super) skips_build: bool,
+    /// Whether a key applies.
+    pub(super) is_used: bool,
     /// The key `sim = true`, if it applies to the program of the file.
     sim: Option<Entry>,
 }
@@ -95,12 +98,19 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
-        announce(&file, &entries, &Flags::of(&command, &matches), given.flag("bin").is_some())?;
+        let flags = Flags::of(&command, &matches);
+        // On a terminal, the heading of a test names the file.
+        let has_heading = matches!(command.get_name(), "test" | "explore")
+            && Screen::of_stdout(flags.has("--verbose") || flags.has("--json")).is_some();
+        if !has_heading {
+            announce(&file, &entries, &flags, given.flag("bin").is_some())?;
+        }
     }
     let warnings = Vec::from_iter(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
+    let is_used = !entries.is_empty();
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, warnings, skips_build, sim }))
+    Ok((words, Project { folder, build, warnings, skips_build, is_used, sim }))
 }
 
 /// Returns the words of a command in a subfolder that names its own program. It uses only the store of the project.

@@ -127,6 +127,9 @@ pub struct Step {
 /// Maximum number of examples of an anomaly.
 pub const EXAMPLES: usize = 8;
 
+/// The start of the sentence about anomalies that are not forbidden.
+pub(crate) const ALLOWED: &str = "found and allowed by the requested models: ";
+
 impl IsolationResults {
     /// Whether an anomaly was found, forbidden or not.
     pub fn has(&self, anomaly: Anomaly) -> bool {
@@ -169,8 +172,7 @@ impl IsolationResults {
             sentences.push(format!("also found: {}", names_with_counts(&forbidden)));
         }
         if !allowed.is_empty() {
-            sentences
-                .push(format!("found and allowed by the requested models: {}", names_with_counts(&allowed)));
+            sentences.push(format!("{ALLOWED}{}", names_with_counts(&allowed)));
         }
 
         if !self.undecided.is_empty() {

@@ -19,6 +19,8 @@ pub(crate) struct Coverage {
     pub(crate) idle_network: Option<IdleNetwork>,
     /// Whether a node has called a service in any seed.
     pub(crate) has_calls_to_services: bool,
+    /// Whether any seed had a fault.
+    pub(crate) has_injected: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,13 +47,24 @@ impl Coverage {
         (findings.effects.seeds == findings.seeds).then(|| Self::of_injected(findings))
     }
 
+    /// Leaves out the faults without an effect. Those of a task need not affect its intended solution.
+    pub(crate) fn hide_idle_faults(&mut self) {
+        self.ineffective.clear();
+        self.missed.retain(|&fault| fault != Fault::Stall);
+        self.idle_network.take_if(|idle| *idle == IdleNetwork::NoMessages);
+    }
+
     fn of_injected(findings: &Findings) -> Self {
         let effects = &findings.effects;
         let was_injected = |fault: Fault| findings.faults.contains_key(fault.name());
         // A power loss is also a kill.
         let has_killed = Fault::EVERY.iter().any(|&fault| fault.kills() && was_injected(fault));
 
-        let mut coverage = Self { has_calls_to_services: effects.has_calls_to_services, ..Self::default() };
+        let mut coverage = Self {
+            has_calls_to_services: effects.has_calls_to_services,
+            has_injected: !findings.faults.is_empty(),
+            ..Self::default()
+        };
         for &kind in Fault::EVERY {
             if effects.faults.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
                 coverage.tried.push(kind);
