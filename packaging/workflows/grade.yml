@@ -22,7 +22,7 @@ jobs:
         with: { path: ~/.cargo/bin/messenger, key: "${{ steps.cache.outputs.cache-primary-key }}" }
       # Replace this step by the command that builds ./1-echo to ./6c-txn.
       - run: if [ -f Makefile ]; then make; fi
-      - run: messenger grade gossip-glomers --sim --bin './{name}' --junit grade.xml
+      - run: messenger grade gossip-glomers --strict --sim --bin './{name}' --junit grade.xml
       - if: always()
         uses: actions/upload-artifact@v4
         with:
