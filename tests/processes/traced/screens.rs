@@ -105,7 +105,8 @@ fn assert_in_full_summary(folder: &Path, words: &str, short: &str) {
     let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
     command.arg0("messenger").current_dir(folder).env("NO_COLOR", "1");
     let full = masked(&run_text(command, b"").1);
-    for row in masked(short).lines().map(str::trim) {
+    // A terminal has its own heading.
+    for row in masked(short).lines().map(str::trim).filter(|row| !row.contains("testing ")) {
         let labels = ["why: ", "note: ", "violated models: "];
         let text = labels.into_iter().find_map(|label| row.strip_prefix(label)).unwrap_or(row);
         assert!(text.split('…').all(|part| full.contains(part.trim())), "`{row}` is not in\n{full}");
@@ -323,6 +324,28 @@ fn passed_tasks_take_a_few_lines() {
         0,
         &["testing ", "1-echo: passed", "3c-broadcast: passed"],
     );
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_terminal_has_no_note_about_the_choices_of_a_task_or_a_reduction() {
+    let folder = numbered_folder();
+    let echo = r#"{"at": "0s", "worker": 0, "f": "echo", "value": "a"}"#;
+    let plan =
+        format!(r#"{{"workload": "echo", "workers": 1, "requires_progress": true, "operations": [{echo}]}}"#);
+    fs::write(folder.join("plan.json"), plan).unwrap();
+    for (words, note) in [
+        ("test --sim --task 2 --seed 1", "had no effect"),
+        ("test --sim --task 6b --seed 1", "found and allowed"),
+        ("test --sim --plan plan.json", "no client sent"),
+        ("explore --plan plan.json --seeds 1", "fewer clients"),
+        ("explore --task 2 --seeds 3", "no effect: "),
+    ] {
+        for (flag, is_shown) in [("", false), (" --verbose", true)] {
+            let (status, output) = in_terminal(&folder, &format!("{words}{flag}"), 200, &[]);
+            assert_eq!((status, output.contains(note)), (0, is_shown), "{words}{flag}: {output}");
+        }
+    }
 }
 
 #[test]

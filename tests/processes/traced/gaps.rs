@@ -1,0 +1,224 @@
+//! Each output has the gaps of a pass, and `--strict` fails it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::support::{interpreter, messenger, numbered_folder, python, run_in, run_text};
+
+/// Responds to `echo` after 0.1 s, and never to `broadcast`.
+const NODE: &str = "
+import json, sys, time
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message['body']
+    reply = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'])
+    if body['type'] == 'broadcast': continue
+    if body['type'] == 'read': reply['messages'] = []
+    if body['type'] == 'echo':
+        time.sleep(0.1)
+        reply['echo'] = body['echo']
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+";
+
+const ECHO: &str = "-w echo --node-count 2 --time-limit 1";
+const BIN: &str = "--sim --bin ./node.py";
+const CLASS: &str = "grade suite.toml --submissions class";
+
+fn write(root: &Path, name: &str, text: impl AsRef<[u8]>) {
+    fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
+    fs::write(root.join(name), text).unwrap();
+}
+
+fn write_suite(root: &Path, task: &str) {
+    write(root, "suite.toml", format!("about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\n{task}"));
+}
+
+/// Returns a folder with the node, a class of one, and plans.
+fn prepare() -> Option<PathBuf> {
+    let root = numbered_folder();
+    fs::create_dir_all(root.join("class/a")).unwrap();
+    python(&root.join("node.py"), NODE)?;
+    python(&root.join("class/a/node.py"), NODE)?;
+
+    let echo = json!({"at": "0s", "worker": 0, "f": "echo", "value": "a"});
+    let broadcast = json!({"at": "0s", "worker": 0, "f": "broadcast", "value": 1});
+    for (name, fields) in [
+        ("plans/plan", json!({})),
+        ("plans/more/one", json!({})),
+        ("empty", json!({"operations": []})),
+        ("crash", json!({"operations": [], "requires_progress": true})),
+        ("unstarted", json!({"operations": [echo, echo]})),
+        ("saved/idle", json!({"faults": ["partition n0|n1 at 0s"]})),
+        (
+            "deaf",
+            json!({"workload": "broadcast", "operations": [broadcast], "faults": ["pause n0 at 0s for 2ms"]}),
+        ),
+    ] {
+        let mut plan = json!({"workload": "echo", "nodes": 2, "time_limit": "50ms", "operations": [echo]});
+        plan.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        write(&root, &format!("{name}.json"), plan.to_string());
+    }
+    Some(root)
+}
+
+/// Runs a command with further flags, and returns its stdout. A `_` in a word is a space.
+fn stdout(root: &Path, command: &str, flags: &str, status: i32) -> String {
+    let (name, rest) = command.split_once(' ').unwrap();
+    let mut child = messenger(&[name]);
+    child
+        .args(flags.split_whitespace().chain(rest.split(' ')).map(|word| word.replace('_', " ")))
+        .current_dir(root);
+    let (found, stdout, stderr) = run_text(child, b"");
+    assert_eq!(found, Some(status), "{command} {flags}: {stdout}{stderr}");
+    stdout
+}
+
+/// Checks all outputs of a command, and for a search also those of its merge.
+fn assert_gap(root: &Path, command: &str, sentence: &str) {
+    let read = |name: &str| fs::read_to_string(root.join(name)).unwrap().replace("&#39;", "'");
+    let _ = fs::remove_dir_all(root.join("store"));
+    let name = command.split(' ').next().unwrap();
+    let files = match name {
+        "merge" => "",
+        "explore" => "--junit j.xml --summary s.json",
+        _ => "--junit j.xml",
+    };
+    let pipe = stdout(root, command, files, 0);
+    let is_gap = |line: &str| line.contains("not verified: ") && line.contains(sentence);
+    assert!(pipe.lines().any(is_gap), "{command}: {pipe}");
+
+    let printed = stdout(root, command, "--strict --json", 2);
+    let json: Value = serde_json::Deserializer::from_str(&printed).into_iter().last().unwrap().unwrap();
+    let gaps =
+        ["/gaps", "/tasks/0/gaps", "/submissions/0/tasks/0/gaps"].iter().find_map(|path| json.pointer(path));
+    assert!(gaps.is_some_and(|gaps| gaps.to_string().contains(sentence)), "{command}: {printed}");
+    if name == "merge" {
+        return;
+    }
+
+    let xml = read("j.xml");
+    assert!(xml.lines().any(|line| line.contains("<skipped ") && is_gap(line)), "{command}: {xml}");
+    assert!(!xml.contains(r#"skipped="0""#), "{command}: {xml}");
+    if name == "explore" {
+        return assert_gap(root, "merge s.json", sentence);
+    }
+
+    let page = read(if command.starts_with(CLASS) { "store/grades.html" } else { "store/latest/index.html" });
+    assert!(page.contains(&format!("not verified: {sentence}")), "{command}");
+    assert!(!page.contains("Every result is correct"), "{command}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_gap_is_in_each_output_of_each_command() {
+    let Some(root) = &prepare() else { return };
+    let (own, built) = ("the nodes are messenger's own", "--bin skips the build of messenger.toml");
+    let idle = "the fault `partition` had no effect";
+    for (flags, program, sentence, has_search) in [
+        (ECHO, "--sim", own, true),
+        (ECHO, BIN, built, true),
+        (&format!("{ECHO} --concurrency 1"), BIN, "the test has fewer clients than nodes", true),
+        (&format!("{ECHO} --fault pause_n0_at_9s"), BIN, "a fault is planned after the time limit", true),
+        ("--plan plans", BIN, "--plan plans skips more/", true),
+        (&format!("{ECHO} --rate 0"), BIN, "the test has no operation", false),
+        ("--plan empty.json", BIN, "the nodes run, but the plan has no operation", false),
+        ("--plan unstarted.json", BIN, "an operation of the plan did not start", false),
+        ("--plan deaf.json", BIN, "no operation of the plan succeeded", false),
+        ("--plan saved/idle.json", BIN, idle, false),
+    ] {
+        write(
+            root,
+            "messenger.toml",
+            if sentence == built { "bin = 'node.py'\nbuild = 'false'" } else { "" },
+        );
+        assert_gap(root, &format!("test {flags} {program}"), sentence);
+        if has_search {
+            assert_gap(root, &format!("explore --seeds 1 {flags} {program}"), sentence);
+        }
+        write_suite(root, &format!("seeds = 1\ntest = \"{}\"", flags.replace('_', "' '")));
+        assert_gap(root, &format!("grade suite.toml {program}"), sentence);
+        if ![own, built].contains(&sentence) {
+            assert_gap(root, &format!("{CLASS} {program}"), sentence);
+        }
+    }
+
+    for command in ["test", "explore --seeds 1"] {
+        assert_gap(
+            root,
+            &format!("{command} --task 1 --time-limit 1 {BIN}"),
+            "the task is changed by --time-limit 1",
+        );
+    }
+    let search = format!("explore --seeds 1 {ECHO} --nemesis none --regressions saved {BIN}");
+    assert_gap(root, &search, "--regressions saved skips idle.json");
+
+    write_suite(root, &format!("test = '{ECHO}'"));
+    for grade in ["grade suite.toml", CLASS] {
+        assert_gap(root, &format!("{grade} --seeds 1 {BIN}"), "--seeds leaves out tests of the task");
+    }
+    write_suite(root, "[[task.conversation]]\nscript = '-> {}'");
+    assert_gap(root, &format!("{CLASS} --bin ./node.py"), "a conversation checks no output");
+
+    fs::create_dir(root.join("class/b")).unwrap();
+    std::os::unix::fs::symlink(interpreter().unwrap(), root.join("class/b/cat")).unwrap();
+    assert_gap(root, &format!("{CLASS} --bin cat"), "a has no file cat, so the program on PATH ran");
+}
+
+#[test]
+fn strict_passes_what_the_user_has_asked_for() {
+    let Some(root) = &prepare() else { return };
+    for command in [
+        format!("test --task 1 {BIN}"),
+        format!("test --plan crash.json {BIN}"),
+        format!("grade gossip-glomers --task 1 {BIN}"),
+        format!("explore --task 1 --seeds 1 --regressions saved --summary s.json {BIN}"),
+        "merge s.json".to_owned(),
+        "test -w broadcast --sim --planted --time-limit 5 --seed 1".to_owned(),
+    ] {
+        assert!(!stdout(root, &command, "--strict", 0).contains("not verified"), "{command}");
+    }
+}
+
+#[test]
+fn strict_is_a_key_and_hides_no_failure() {
+    let root = &numbered_folder();
+    write(root, "messenger.toml", "strict = true\nsim = true");
+    for command in [
+        "test --task 1",
+        "grade gossip-glomers --task 1",
+        "explore -w echo --seeds 1 --summary s.json",
+        "merge s.json",
+    ] {
+        run_in(root, command, 2);
+    }
+    run_in(root, "merge s.json --no-project", 0);
+    assert!(!run_in(root, &format!("test {ECHO}"), 2).contains("Everything looks good"));
+    assert!(!run_in(root, "test --task 3b,3c --planted --test-count 2", 1).contains("--strict"));
+}
+
+#[test]
+fn strict_refuses_a_slip_before_any_test() {
+    let root = &numbered_folder();
+    write_suite(root, "test = '-w echo --nodes 3'");
+    for command in ["test -w echo --nodes 3", "explore -w echo -w kafka", "grade suite.toml"] {
+        let output = run_in(root, &format!("{command} --strict --junit j.xml"), 254);
+        assert!(output.contains("--strict refuses a probable mistake: "), "{output}");
+        assert!(fs::read_to_string(root.join("j.xml")).unwrap().contains("<error "));
+        assert!(!root.join("store").exists());
+    }
+}
+
+#[test]
+fn the_json_and_the_page_of_a_grade_have_the_finding_and_the_next_step() {
+    let Some(root) = &prepare() else { return };
+    write_suite(root, "test = '-w broadcast --node-count 1 --time-limit 9'");
+    let json: Value = serde_json::from_str(&stdout(root, &format!("{CLASS} {BIN}"), "--json", 1)).unwrap();
+    let lines = json["submissions"][0]["tasks"][0]["lines"].as_array().unwrap();
+    let page = fs::read_to_string(root.join("store/grades.html")).unwrap();
+    for kind in ["finding", "help"] {
+        let line = lines.iter().find(|line| line["kind"] == kind).unwrap();
+        assert!(page.contains(line["text"].as_str().unwrap()), "{line}");
+    }
+}
