@@ -7,6 +7,8 @@ use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::explore::search::{Coverage, DataFolder, IdleNetwork};
 use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 
+pub(super) const DATA_RACES: &str = "  not tried: data races (build with `go build -race`)";
+
 /// Returns the lines that name the injected kinds with and without an effect.
 pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
     let Coverage { tried, ineffective, idle_network, .. } = coverage;

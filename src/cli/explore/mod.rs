@@ -224,6 +224,9 @@ fn search_and_print(
         }
         text.extend(coverage::lines(&coverage, runner.driver(), data_folder, is_brief));
     }
+    if output.program.lacks_race_detector() {
+        text.push(coverage::DATA_RACES.to_owned());
+    }
     text.extend(coverage::shared_starts(findings.shared_starts));
     print_lines(args, &text)?;
     Ok(Conclusion { verdict: findings.verdict(), reason })

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Mutex;
-use std::{env, io};
+use std::{env, fs, io};
 
 use super::command_line::CommandLine;
 use super::options::{JobArgs, program};
@@ -151,6 +151,13 @@ impl<'a> Program<'a> {
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(in crate::cli) const fn is_built_in(&self) -> bool {
         self.own.is_built_in(self.bin.is_some())
+    }
+
+    /// Whether the file of `--bin` is a program of Go without the race detector.
+    pub(in crate::cli) fn lacks_race_detector(&self) -> bool {
+        let Some(Ok(file)) = self.bin.as_ref().map(fs::read) else { return false };
+        let has = |text: &[u8]| memchr::memmem::find(&file, text).is_some();
+        has(b"\xff Go buildinf:") && !has(b"WARNING: DATA RACE")
     }
 
     /// Returns what an outcome records of these nodes.

@@ -222,6 +222,8 @@ impl Search {
         fixed.search.keeps_evidence =
             fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;
+        // The exercises have no pauses, which would also let messages arrive together.
+        fixed.search.joins_messages = driver == Driver::Traced && self.task.is_some();
         fixed.search.requirements = self.task.as_ref().map(|task| task.requirements).unwrap_or_default();
 
         // A fault names the same nodes as in `test`, where the first node can be n1.
@@ -263,6 +265,7 @@ impl Search {
                 && !given.has("--fault")
                 && driver.can_inject(Fault::Stall),
             quick_set_up: driver == Driver::Traced,
+            joins: driver == Driver::Traced,
         }
     }
 }

@@ -13,6 +13,7 @@ use super::program::Program;
 use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{effects, purpose};
 use crate::workbench::world::World;
@@ -86,6 +87,7 @@ impl<'a> Job<'a> {
         };
         let task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
+        plan.settings.search.joins_messages = is_exercise && program.driver() == Driver::Traced;
         Ok(Self { program, plan, count, task, origin, flags })
     }
 

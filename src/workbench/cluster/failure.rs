@@ -38,6 +38,8 @@ pub(crate) enum FailureKind {
     Disagreement(String),
     /// The node panicked at this file, line and column.
     Panic(String),
+    /// The race detector of the node has written a report.
+    DataRace,
     /// The driver cannot run the node any longer: it exited, closed its stdout, or could not restart.
     Crash,
     /// The node did not respond to this request: `init`, or the setup request of the workload.

@@ -48,6 +48,8 @@ pub(crate) const DISK_EXIT_NOTE: &str = "it exited after a disk error";
 pub(crate) struct Cluster<E> {
     pub(crate) now: Instant,
     agenda: Agenda<E>,
+    /// For a node, the event of the owner that follows the next arrival from a node or a service.
+    pub(crate) after_arrival: BTreeMap<usize, E>,
     pub(crate) nodes: Vec<Node>,
     names: NodeNames,
     /// Number of nodes that have not responded to their `init`.
@@ -147,6 +149,7 @@ impl<E> Cluster<E> {
         Self {
             now: Instant::START,
             agenda: Agenda::new(),
+            after_arrival: BTreeMap::new(),
             nodes: (0..numbers.end).map(node).collect(),
             names: NodeNames { first: settings.first_node, given: settings.node_names.clone() },
             pending_inits: 0,

@@ -112,7 +112,12 @@ impl<E> Cluster<E> {
 
         self.journal.received_with(self.now, src, dest, id, || body_of(&mut self.parser, &text).into());
         match dest {
-            Address::Node(node) => self.deliver(node, &text),
+            Address::Node(node) => {
+                self.deliver(node, &text);
+                if let Some(event) = self.after_arrival.remove(&node) {
+                    self.schedule_last(self.now, event);
+                }
+            }
             Address::Service(service) => self.serve(service, src, &text, decisions),
             Address::Client(_) => unreachable!("messages to clients arrive at once"),
         }

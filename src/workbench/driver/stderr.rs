@@ -12,6 +12,7 @@ use crate::assertions::{Told, parse_value};
 use crate::time::Instant;
 use crate::workbench::events::state;
 use crate::workbench::text::format::printable;
+use crate::workbench::text::race_report::RaceReader;
 use crate::workbench::world::World;
 
 /// Maximum bytes of a line. Longer lines are cut.
@@ -27,6 +28,7 @@ pub(crate) struct Stderr {
     partial: PartialLine,
     log: Log,
     last_lines: LastLines,
+    races: RaceReader,
     /// The last error of a write that a line reported.
     write_error: Option<WriteError>,
 }
@@ -47,21 +49,31 @@ impl Stderr {
             partial: PartialLine::default(),
             log,
             last_lines: LastLines::default(),
+            races: RaceReader::default(),
             write_error: None,
         })
     }
 
-    /// Appends output to the log and to the events, and reads assertions from it.
+    /// Appends output to the log and to the events, and reads assertions and data races from it.
     pub(super) fn handle_output(&mut self, now: Instant, bytes: &[u8], world: &mut World) -> io::Result<()> {
         let node = self.node;
-        self.append(bytes, |line| {
+        let mut races = std::mem::take(&mut self.races);
+        let appended = self.append(bytes, |line| {
             world.event_log().stderr(now, node, &line.text);
             read_assertion(line, node, world);
-        })
+            if let Some(race) = races.read(&line.text) {
+                world.fail_for_race(node, race);
+            }
+        });
+        self.races = races;
+        appended
     }
 
     /// Ends the unfinished line of a process that has ended, so that it is not joined with a line of the next process.
     pub(super) fn end_line(&mut self, now: Instant, world: &mut World) {
+        if let Some(race) = self.races.finish() {
+            world.fail_for_race(self.node, race);
+        }
         if let Some(text) = self.partial.take_unfinished() {
             // The value of an unfinished line can be cut, and the line can be listed after the restart.
             let prefix = if state::fields(&text).is_some() { "(unfinished) " } else { "" };

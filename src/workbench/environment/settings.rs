@@ -155,6 +155,8 @@ pub struct SearchOptions {
     pub(crate) time_scale: TimeScale,
     /// Random stalls of threads are no longer than on a machine with a usual load.
     pub(crate) has_short_stalls: bool,
+    /// Some generated operations wait for another message to their node. A plan needs only their times.
+    pub(crate) joins_messages: bool,
     /// The clients of `lin-kv` only read and write.
     pub(crate) omits_cas: bool,
     /// `lin-kv` writes unique values and some keys only once, and reads all written keys at the end.

@@ -108,6 +108,7 @@ fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result 
         FailureKind::Assertion(text) => write!(f, "assertion failed: {text}"),
         FailureKind::Disagreement(key) => write!(f, "disagreement on {key}"),
         FailureKind::Panic(location) => write!(f, "panic at {location}"),
+        FailureKind::DataRace => f.write_str("data race"),
         FailureKind::Crash => f.write_str("crash"),
         FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
         FailureKind::UnreadInbox => f.write_str("stdin is not read"),

@@ -20,6 +20,9 @@ const PAUSES_AFTER_INIT: [Duration; 3] =
 /// One of this many tests has short stalls, which are slow to run. Each test for races between threads has them.
 const STALLS_ONE_IN: u8 = 4;
 
+/// One in this many seeds lets requests wait for other messages. The others keep their purely random times.
+const JOINS_ONE_IN: u8 = 3;
+
 /// One of this many tests that can have long logs has them. The others find the bugs of several logs.
 const LONG_LOGS_ONE_IN: u8 = 3;
 
@@ -64,6 +67,8 @@ pub struct Drawn {
     pub(crate) long_logs: bool,
     /// Whether the stalls of the fixed settings are short, and add to the other faults of a test.
     pub(crate) short_stalls: bool,
+    /// Whether some seeds let requests reach their node together with other messages.
+    pub(crate) joins: bool,
     /// Whether a drawn latency of sockets begins with the operations.
     pub(crate) quick_set_up: bool,
 }
@@ -83,6 +88,7 @@ impl Drawn {
         long_logs: false,
         short_stalls: false,
         quick_set_up: false,
+        joins: false,
     };
 }
 
@@ -124,6 +130,10 @@ impl Swarm {
         }
         if self.drawn.pause_after_init {
             settings.search.pause_after_init = one_of(&mut rng_for(8), &PAUSES_AFTER_INIT);
+        }
+
+        if self.drawn.joins && rng_for(11).u8(..JOINS_ONE_IN) == 0 {
+            settings.search.joins_messages = true;
         }
 
         if !kinds.is_empty() {

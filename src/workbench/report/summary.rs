@@ -6,6 +6,7 @@ use super::finished::Report;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::events::states::States;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{brief, thousands};
@@ -31,7 +32,10 @@ pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>) -> Lines {
     lines.add(if is_valid { Kind::Note } else { Kind::Detail }, notes);
     lines.add(Kind::Moment, states.first().map(|_| title));
     lines.add(Kind::State, states);
-    lines.add(Kind::Stderr, last_words);
+    // The end of a report of a race has neither of its accesses.
+    if results.failure.as_ref().is_none_or(|failure| failure.kind != FailureKind::DataRace) {
+        lines.add(Kind::Stderr, last_words);
+    }
 
     let latencies =
         results.stats.all.latencies.filter(|latencies| is_valid && latencies.max > Duration::ZERO);

@@ -7,6 +7,8 @@ pub(crate) mod lines;
 pub(crate) mod log_line;
 pub(crate) mod number;
 pub(crate) mod pattern;
+#[cfg(unix)]
+pub(crate) mod race_report;
 pub(crate) mod stack_trace;
 mod starter;
 pub(crate) mod svg;

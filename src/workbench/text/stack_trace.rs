@@ -229,7 +229,7 @@ fn frame(line: &str) -> Option<Frame<'_>> {
     Some(Frame { function, ..with_column.or_else(|| Frame::new(rest, last))? })
 }
 
-fn is_of_library(path: &str) -> bool {
+pub(super) fn is_of_library(path: &str) -> bool {
     const FOLDERS: [&str; 8] = [
         "/lib/python",
         "/site-packages/",

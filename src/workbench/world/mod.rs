@@ -301,6 +301,12 @@ impl World {
         self.cluster.fail(node, kind, format!("assertion failed: {broken}"), None);
     }
 
+    /// Ends the test because the race detector of a node has reported these accesses.
+    #[cfg(unix)]
+    pub(crate) fn fail_for_race(&mut self, node: usize, accesses: String) {
+        self.cluster.fail(node, FailureKind::DataRace, accesses, None);
+    }
+
     /// Notes the value of a node's [`agree!`](crate::agree). Ends the test if the key has another value.
     pub(crate) fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str) {
         if let Err(reason) = self.agreements.record(now, node, key, value) {

@@ -21,6 +21,7 @@ pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
     long_logs: false,
     short_stalls: false,
     quick_set_up: false,
+    joins: false,
 };
 
 /// Makes the plan of each seed.

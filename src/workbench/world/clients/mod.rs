@@ -1,6 +1,7 @@
 //! The clients of a test: their requests, timeouts and operations, and the phases of the test.
 
 mod ending;
+mod joining;
 mod operations;
 mod probes;
 mod progress;
@@ -53,6 +54,10 @@ pub(crate) struct Clients {
     /// Buffer for requests.
     request_body: RequestBody,
     schedule: Schedule,
+    /// The number of generated operations that have become due.
+    due: usize,
+    /// The worker of each such operation that waits for a message, at most one for each node.
+    joining: BTreeMap<usize, usize>,
     pub(crate) operations: Operations,
     pub(crate) unexpected: Unexpected,
     pub(crate) probes: Probes,
@@ -83,6 +88,8 @@ pub(crate) enum ClientEvent {
     OperationDue,
     /// A worker can start its next operation.
     WorkerReady(usize),
+    /// The operation with this number [waits](joining) no longer for a message to its node.
+    Join(usize),
     /// A request of a worker times out.
     Timeout(usize),
     /// The setup request times out.
@@ -184,6 +191,8 @@ impl Clients {
             request_body,
             schedule: Schedule::new(Rng::with_seed(!settings.seed), script),
             operations: Operations::new(Rng::with_seed(settings.seed), workload.generator(&settings)),
+            due: 0,
+            joining: BTreeMap::new(),
             unexpected: Unexpected::default(),
             probes: Probes::new(settings.node_numbers().end),
             progress: Progress::default(),
@@ -224,6 +233,7 @@ impl Clients {
             ClientEvent::PauseOver => self.prepare(cluster),
             ClientEvent::OperationDue => self.start_due_operation(cluster),
             ClientEvent::WorkerReady(worker) => self.start_operation(cluster, worker),
+            ClientEvent::Join(number) => self.end_wait(cluster, number),
             ClientEvent::Timeout(worker) => self.handle_timeout(cluster, worker),
             ClientEvent::SetupTimeout => self.handle_setup_timeout(cluster),
             ClientEvent::TimeLimit if self.phase != Phase::Running => {}

@@ -33,6 +33,8 @@ impl Clients {
                 // A client of a dead node waits for its timeout, so the restarted node would get few requests.
                 if self.settings.search.varies_faults && cluster.nodes[self.workers[worker].node].is_dead {
                     self.schedule.release(worker, cluster.now);
+                } else if self.settings.search.joins_messages {
+                    self.start_or_wait(cluster, worker, rate);
                 } else {
                     self.start_operation(cluster, worker);
                 }
