@@ -144,7 +144,8 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     let first_seed = args.shard.seed(args.search_options(seeds.swarm.fixed.seed).first_seed, 0);
     let heading = program.heading(output.search.task.as_ref(), output.line, screen(args).is_some());
     print_line(args, &format!("{heading}; seeds from {first_seed}"))?;
-    let runner = Runner::new(&output.subject, &store.path);
+    let mut runner = Runner::new(&output.subject, &store.path);
+    runner.on_long_test = Box::new(|world| output.show_long_test(world));
     let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
         Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
         checked => checked?,

@@ -27,8 +27,10 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{Report, write_recordings};
+use crate::workbench::text::format::Seconds;
 use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::{Kind, Line};
+use crate::workbench::world::World;
 
 /// Time after which the next seed updates the file of `--summary`.
 ///
@@ -78,7 +80,7 @@ impl<'a> Output<'a> {
         seeds: &Seeds,
     ) -> io::Result<Self> {
         let subject = program.subject(&seeds.swarm.fixed)?;
-        let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
+        let style = ProgressStyle::with_template("{prefix}{msg}").expect("the template is well formed");
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
         let started = Instant::now();
         Ok(Self {
@@ -96,6 +98,15 @@ impl<'a> Output<'a> {
             summarized: started.into(),
             help: Mutex::default(),
         })
+    }
+
+    /// Shows how far a test that takes long has come. `None` removes that text.
+    pub(super) fn show_long_test(&self, world: Option<&World>) {
+        let text = |world: &World| match world.settings().seed {
+            u64::MAX => format!("a test before the seeds is at {}; ", Seconds(world.now())),
+            seed => format!("seed {seed} is at {}; ", Seconds(world.now())),
+        };
+        self.progress.set_prefix(world.map(text).unwrap_or_default());
     }
 
     pub(super) fn help(&self) -> Option<String> {
@@ -161,9 +172,9 @@ impl<'a> Output<'a> {
         Ok((References { command: Some(command), report: Some(page.display().to_string()) }, summary))
     }
 
-    /// Prints a hint if a launcher has taken most of the time.
-    pub(super) fn note_slow_start(&self) {
-        if let Some(hint) = self.subject.take_slow_start_hint() {
+    /// Prints what has made the tests slow.
+    pub(super) fn print_speed_hints(&self) {
+        for hint in self.subject.take_speed_hints() {
             self.progress.suspend(|| print_note(&hint));
         }
     }
@@ -178,7 +189,7 @@ impl Observer for Output<'_> {
     }
 
     fn on_seed(&self, seed: &EndedSeed<'_>, findings: &Findings) -> io::Result<()> {
-        self.note_slow_start();
+        self.print_speed_hints();
         self.progress.set_message(lines::progress(findings, self.started.elapsed()));
         if self.args.json {
             print(format!("{}\n", json(seed, &findings.gaps)).as_bytes())?;

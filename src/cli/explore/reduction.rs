@@ -44,7 +44,7 @@ pub(super) fn reduce_and_print(
 
     output.progress.set_message(format!("seed {seed} fails; reducing its test"));
     let reduction = with_progress_lines(&output.progress, || reduce(runner, failure, limits))?;
-    output.note_slow_start();
+    output.print_speed_hints();
 
     let kind = failures.by_frequency().into_iter().find(|kind| kind.failure == failure.signature);
     let original = kind.and_then(|kind| kind.references.report.as_deref());

@@ -20,7 +20,8 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let origin = Origin::new(Outcome::read(&report)?, &report);
     let mut recorded = origin.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
-    let needs_flags = origin.outcome.failure.is_some() || !report.join("plan.json").exists();
+    let needs_flags =
+        origin.outcome.failure.is_some() || origin.outcome.is_shortened || !report.join("plan.json").exists();
     if needs_flags {
         recorded = without_cut_plan(recorded, line)?;
     }

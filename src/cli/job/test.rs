@@ -16,6 +16,7 @@ use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{effects, purpose};
+use crate::workbench::workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -130,6 +131,13 @@ impl<'a> Job<'a> {
     /// Whether these are tests of an exercise, without other settings.
     pub(in crate::cli) fn is_intended_task(&self) -> bool {
         self.flags.has("--task") && self.task.as_ref().is_some_and(|exercise| exercise.changes.is_empty())
+    }
+
+    /// Whether a test ends as soon as it has failed. Only those of a task do, and the checker of a user may need a whole history.
+    pub(in crate::cli) fn can_end_early(&self) -> bool {
+        (self.task.is_some() || self.flags.has("--graded"))
+            && self.plan.operations.is_none()
+            && workload::by_name(self.plan.workload.name()).is_some()
     }
 
     /// Whether a search has written the plan.

@@ -23,7 +23,12 @@ pub(in crate::cli) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnc
         let (_sender, receiver) = mpsc::channel::<()>();
         scope.spawn(move || {
             while receiver.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                print_progress(&format_args!("after {} s: {}", started.elapsed().as_secs(), bar.message()));
+                print_progress(&format_args!(
+                    "after {} s: {}{}",
+                    started.elapsed().as_secs(),
+                    bar.prefix(),
+                    bar.message()
+                ));
             }
         });
         work()

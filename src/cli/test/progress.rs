@@ -5,6 +5,7 @@ use std::fmt;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::print::progress::with_progress_lines;
+use crate::cli::print::terminal::print_note;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;
@@ -22,18 +23,41 @@ pub(super) struct Progress {
     bar: ProgressBar,
     is_recovering: bool,
     failures: Failures,
+    /// Real time before the bar appears.
+    delay: std::time::Duration,
 }
 
 impl Progress {
-    pub(super) fn new(time_limit: Duration) -> Self {
-        let style = ProgressStyle::with_template("{bar:15} {msg}").expect("the template is well formed");
-        let bar =
-            ProgressBar::new(time_limit.as_millis()).with_style(style).with_finish(ProgressFinish::AndClear);
-        Self {
-            bar: bar.with_message("starting the nodes"),
-            is_recovering: false,
-            failures: Failures::default(),
+    /// Creates the bar of one of `count` tests. Several short tests add up, so their bars appear at once.
+    pub(super) fn new(time_limit: Duration, number: u64, count: u64) -> Self {
+        let style =
+            ProgressStyle::with_template("{bar:15} {prefix}{wide_msg}").expect("the template is well formed");
+        let mut bar = ProgressBar::new(time_limit.as_millis())
+            .with_style(style)
+            .with_finish(ProgressFinish::AndClear)
+            .with_message("starting the nodes");
+        let mut delay = DELAY;
+        if count > 1 {
+            bar = bar.with_prefix(format!("test {number} of {count}: "));
+            bar.tick();
+            delay = std::time::Duration::ZERO;
         }
+        Self { bar, is_recovering: false, failures: Failures::default(), delay }
+    }
+
+    /// Runs the check of a test.
+    pub(super) fn check<T>(&mut self, world: &World, check: impl FnOnce() -> T) -> T {
+        let message = format!("checking {}", counted(world.history().len(), "operation"));
+        // Unlike `set_message`, this does not draw the bar.
+        self.bar = self.bar.clone().with_message(message);
+        if self.bar.elapsed() >= self.delay {
+            self.bar.force_draw();
+        }
+        self.with_lines(|_| check())
+    }
+
+    pub(super) fn print_note(&self, note: &str) {
+        self.bar.suspend(|| print_note(&note));
     }
 
     /// Runs a test. Prints the progress as lines if the bar is not drawn.
@@ -44,7 +68,7 @@ impl Progress {
     pub(super) fn update(&mut self, world: &World, now: Instant) {
         let elapsed_ms = (now - world.started()).as_millis();
         let is_due = elapsed_ms >= self.bar.position() + UPDATE_INTERVAL_MS;
-        if (!is_due && self.is_recovering == world.is_recovering()) || self.bar.elapsed() < DELAY {
+        if (!is_due && self.is_recovering == world.is_recovering()) || self.bar.elapsed() < self.delay {
             return;
         }
         self.is_recovering = world.is_recovering();

@@ -1,8 +1,8 @@
 //! Runs the tests of a job. Each one is judged, then written, and then printed.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use super::progress::Progress;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
@@ -25,9 +25,10 @@ use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
-use crate::workbench::verdict::Results;
+use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::Kind;
+use crate::workbench::verdict::{Results, certain};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -80,7 +81,7 @@ impl<'a> Runner<'a> {
                 self.show(&heading)?;
             }
 
-            let ended = self.run_test(job, &subject, plan)?;
+            let ended = self.run_test(job, &subject, &plan, job.can_end_early())?;
             self.cases.push(self.case(job, &ended, started.elapsed()));
             if !ended.outcome.gaps.is_empty() {
                 self.gaps.push(ended.outcome.gaps.clone());
@@ -104,19 +105,39 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs a test, judges it, and writes its report.
-    fn run_test(&self, job: &Job<'_>, subject: &Subject<'_>, plan: Plan) -> io::Result<Ended> {
+    fn run_test(
+        &self,
+        job: &Job<'_>,
+        subject: &Subject<'_>,
+        plan: &Plan,
+        can_end_early: bool,
+    ) -> io::Result<Ended> {
         let seed = plan.settings.seed;
-        let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
+        let mut world = World::of_plan(plan.clone()).map_err(|error| invalid(error.to_string()))?;
+        if can_end_early {
+            world.end_early_if(certain::has_failed);
+        }
         let folder = self.store.create_report(world.workload())?;
         self.store.announce(&folder);
         let command =
             self.args.graded.clone().unwrap_or_else(|| self.line.typed_command("test", &job.flags(seed)));
-        let mut ending = run_nodes(subject, &mut world, &folder, &command)?;
+        let number = seed.wrapping_sub(job.plan.settings.seed) + 1;
+        let mut progress = Progress::new(plan.settings.time_limit, number, job.count);
+        let mut ending = run_nodes(subject, &mut world, &folder, &command, &mut progress)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let recorded = report::write_recordings(&world, &folder);
         let give_up = || Some(format!("before the verdict: the recordings are in {}", folder.display()));
-        let results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, || judge(job, &world));
+        let check = || progress.check(&world, || judge(job, &world));
+        let results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, check);
+        drop(progress);
+
+        // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
+        let is_confirmed = || results.verdict == Verdict::Invalid && certain::has_failed(&world);
+        if world.is_shortened() && ending.cut_short.is_none() && !is_confirmed() {
+            fs::remove_dir_all(&folder).map_err(with_path(&folder))?;
+            return self.run_test(job, subject, plan, false);
+        }
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {
@@ -308,9 +329,14 @@ impl<'a> Runner<'a> {
 }
 
 /// Runs the nodes of a test. Shows the progress of processes. `command` repeats the test.
-fn run_nodes(subject: &Subject<'_>, world: &mut World, folder: &Path, command: &str) -> io::Result<Ending> {
+fn run_nodes(
+    subject: &Subject<'_>,
+    world: &mut World,
+    folder: &Path,
+    command: &str,
+    progress: &mut Progress,
+) -> io::Result<Ending> {
     let [data, logs] = ["data", "node-logs"].map(|name| folder.join(name));
-    let time_limit = world.settings().time_limit;
     let run = |world: &mut World, progress: &mut Progress| {
         subject.run(world, &data, &logs, None, |world, now| progress.update(world, now))
     };
@@ -325,12 +351,12 @@ fn run_nodes(subject: &Subject<'_>, world: &mut World, folder: &Path, command: &
         }
         Driver::Traced => {
             world.event_log().is_exact = true;
-            Progress::new(time_limit).with_lines(|progress| run(world, progress))
+            progress.with_lines(|progress| run(world, progress))
         }
-        Driver::RealTime => run(world, &mut Progress::new(time_limit)),
+        Driver::RealTime => run(world, progress),
     };
-    if let Some(hint) = subject.take_slow_start_hint() {
-        print_note(&hint);
+    for hint in subject.take_speed_hints() {
+        progress.print_note(&hint);
     }
     #[cfg(target_os = "linux")]
     crate::workbench::driver::sparse::make_sparse(&data);

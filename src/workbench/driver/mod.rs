@@ -24,12 +24,12 @@ mod program;
 pub(crate) mod running;
 mod scripted;
 pub mod simulation;
-#[cfg(all(unix, feature = "cli"))]
-mod slow_start;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod sockets;
 #[cfg(all(target_os = "linux", feature = "cli"))]
 pub(crate) mod sparse;
+#[cfg(all(unix, feature = "cli"))]
+mod speed_hints;
 #[cfg(unix)]
 mod stalls;
 #[cfg(unix)]

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use super::processes::{self, Ending, interrupted};
 use super::program::Program;
-use super::slow_start::{Starts, Stopwatch};
+use super::speed_hints::{SpeedHints, Stopwatch};
 use super::traced::{self, Originals};
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Needs};
@@ -19,7 +19,7 @@ pub(crate) enum Subject<'a> {
     /// Nodes of this program, in virtual time. The closure runs them until the test is over.
     Simulated(Box<dyn Fn(&mut World) + Sync + 'a>),
     /// A program in virtual time.
-    Traced(Executable, Mutex<Starts>),
+    Traced(Executable, Mutex<SpeedHints>),
     /// A program in real time.
     RealTime(Executable),
 }
@@ -89,14 +89,16 @@ impl Subject<'_> {
                 simulate(world);
                 Ok(Ending::default())
             }
-            Self::Traced(executable, starts) => {
+            Self::Traced(executable, hints) => {
                 let program = executable.program(data, logs);
                 let mut stopwatch = Stopwatch::start();
                 let ending = traced::run_with(world, &program, originals, |world, now| {
                     stopwatch.update(world);
                     each_turn(world, now);
                 });
-                starts.lock().expect("no thread panicked").add(&stopwatch, &program);
+                let mut hints = hints.lock().expect("no thread panicked");
+                hints.add(&stopwatch, &program);
+                hints.add_waits(world);
                 ending
             }
             Self::RealTime(executable) => processes::run(world, &executable.program(data, logs), each_turn),
@@ -105,15 +107,15 @@ impl Subject<'_> {
 
     /// Notes why the started nodes of a program are not copied, for the hint about slow starts.
     pub(crate) fn note_obstacle(&self, reason: &str) {
-        if let Self::Traced(_, starts) = self {
-            starts.lock().expect("no thread panicked").obstacle.get_or_insert_with(|| reason.to_owned());
+        if let Self::Traced(_, hints) = self {
+            hints.lock().expect("no thread panicked").obstacle.get_or_insert_with(|| reason.to_owned());
         }
     }
 
-    /// Returns a hint, at most once, if starts have taken most of the time so far.
-    pub(crate) fn take_slow_start_hint(&self) -> Option<String> {
-        let Self::Traced(_, starts) = self else { return None };
-        starts.lock().expect("no thread panicked").take_hint()
+    /// Returns what has made the tests slow so far, each hint at most once.
+    pub(crate) fn take_speed_hints(&self) -> Vec<String> {
+        let Self::Traced(_, hints) = self else { return Vec::new() };
+        hints.lock().expect("no thread panicked").take_hints()
     }
 }
 

@@ -309,12 +309,22 @@ impl Test<'_> {
                     Some(RealTimeWait { node, cause: RealTimeCause::Peer(call), until: next });
             }
 
+            self.count_busy_time(world, next);
             self.now = next;
             self.tracer.advance(self.now);
             world.handle_timeout(self.now);
             self.trap.run_now_and_then(|| each_turn(world, self.now));
         }
         Ok(())
+    }
+
+    fn count_busy_time(&self, world: &mut World, until: Instant) {
+        for (number, node) in self.tracer.nodes.iter().enumerate() {
+            if node.as_ref().is_some_and(Node::is_looping) {
+                let busy = world.waits_mut().busy.entry(number).or_default();
+                *busy = *busy + (until - self.now);
+            }
+        }
     }
 
     fn apply(&mut self, command: ProcessCommand, world: &mut World) -> io::Result<()> {

@@ -64,6 +64,9 @@ pub(crate) struct Outcome {
     /// The name of the task, with the flags that have changed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) task: Option<String>,
+    /// Whether the time limit was lowered, because the test had already failed.
+    #[serde(skip_serializing_if = "is_false")]
+    pub(crate) is_shortened: bool,
     /// Whether `--last` has run the test.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) is_repetition: bool,
@@ -188,6 +191,7 @@ impl Outcome {
             faults: world.faults().iter().map(fault).collect(),
             program: report.program.to_owned(),
             command: report.command.map(str::to_owned),
+            is_shortened: world.is_shortened(),
             seed: Some(settings.seed),
             nodes: settings.nodes,
             concurrency: settings.workers,

@@ -2,6 +2,8 @@
 
 pub(crate) mod catalog;
 #[cfg(all(unix, feature = "cli"))]
+pub(crate) mod certain;
+#[cfg(all(unix, feature = "cli"))]
 mod chosen;
 pub(crate) mod effects;
 mod errors;

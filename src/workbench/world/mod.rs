@@ -4,6 +4,7 @@
 //! its node: to a process in real time, or to a node in virtual time.
 
 mod clients;
+mod early_end;
 #[doc(hidden)]
 pub mod plan;
 pub(crate) mod waits;
@@ -33,6 +34,16 @@ use crate::workbench::workload::Workload;
 /// Maximum number of `sometimes!` texts that are kept, because a program can write any number of different texts.
 const SOMETIMES_MAX: usize = 1_000;
 
+/// The state of [`World::end_early_if`].
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
+enum EarlyEnd {
+    /// The number of checks so far, and the check.
+    Possible(usize, fn(&World) -> bool),
+    /// The test had this time limit.
+    Reached(Duration),
+}
+
 /// See the [module](self).
 #[doc(hidden)]
 #[derive(Debug)]
@@ -46,6 +57,7 @@ pub struct World {
     starved: BTreeSet<usize>,
     waits: Waits,
     is_recorded: bool,
+    early_end: Option<EarlyEnd>,
     /// See [`abandon`](Self::abandon).
     is_abandoned: Arc<AtomicBool>,
 }
@@ -82,6 +94,7 @@ impl World {
             starved: BTreeSet::new(),
             waits: Waits::default(),
             is_recorded: false,
+            early_end: None,
             is_abandoned: Arc::default(),
         })
     }
@@ -186,6 +199,7 @@ impl World {
     pub fn handle_timeout(&mut self, now: Instant) {
         let Self { cluster, clients, .. } = self;
         cluster.handle_timeout(now, |cluster, event| clients.handle_event(cluster, event));
+        self.check_early_end();
     }
 
     /// Whether the test is over.
@@ -245,6 +259,7 @@ impl World {
             ));
         }
         sentences.extend(self.agreements.unchecked());
+        sentences.extend(self.describe_early_end());
         sentences.extend(self.cluster.released_at.map(|at| {
             format!(
                 "messages between nodes were held until {}, because their receivers had not responded to init",

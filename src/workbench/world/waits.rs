@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(crate) struct Waits {
     /// For each unresponsive node, what its threads do at the end of the test.
     pub(crate) threads: BTreeMap<usize, String>,
+    /// For each node, the virtual time in which a thread has polled or computed without a wait.
+    pub(crate) busy: BTreeMap<usize, Duration>,
     /// The latest wait that depends on real time.
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.

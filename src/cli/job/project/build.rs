@@ -17,6 +17,7 @@ use crate::cli::interrupt::{catch_signals, check_signal, end_by_signal};
 use crate::cli::job::flags::Flags;
 use crate::cli::print::junit;
 use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::print_progress;
 use crate::workbench::interrupt;
 use crate::workbench::text::format::with_path;
 
@@ -27,6 +28,9 @@ const GRACE: Duration = Duration::from_secs(2);
 
 /// Time between two checks whether the build has ended.
 const INTERVAL: Duration = Duration::from_millis(2);
+
+/// Time after which a line says that the build runs. `go build` prints nothing itself.
+const QUIET_MAX: Duration = Duration::from_secs(1);
 
 /// The commands that build the program of a project.
 pub(in crate::cli) struct Build {
@@ -90,6 +94,7 @@ impl Build {
             shell.process_group(0);
         }
         let mut shell = shell.spawn()?;
+        let mut quiet_since = Some(Instant::now());
 
         loop {
             if let Some(signal) = interrupt::signal() {
@@ -98,6 +103,9 @@ impl Build {
             }
             if let Some(status) = shell.try_wait()? {
                 return Ok(status);
+            }
+            if quiet_since.take_if(|since| since.elapsed() >= QUIET_MAX).is_some() {
+                print_progress(&format_args!("building with `{}`", self.text.replace('\n', "; ")));
             }
             thread::sleep(INTERVAL);
         }

@@ -19,6 +19,12 @@ use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
+/// Real time after which a test of processes is long, and between two reports of its progress.
+const LONG_TEST: Duration = Duration::from_secs(2);
+
+/// Gets a long test at intervals, and `None` at its end.
+type OnLongTest<'a> = Box<dyn Fn(Option<&World>) + Sync + 'a>;
+
 thread_local! {
     /// Only the thread that traces a process can copy it.
     static KEPT: RefCell<Option<Kept>> = const { RefCell::new(None) };
@@ -39,6 +45,7 @@ pub(crate) struct Runner<'a> {
     /// Why the search stopped early, unless a signal is the reason: a program cannot be started, for example.
     stopped: Mutex<Option<io::Error>>,
     pub(super) sharing: Sharing,
+    pub(crate) on_long_test: OnLongTest<'a>,
 }
 
 /// How the processes of a test begin.
@@ -73,7 +80,13 @@ struct Scratch {
 
 impl<'a> Runner<'a> {
     pub(crate) fn new(subject: &'a Subject<'a>, store: &'a Path) -> Self {
-        Self { subject, store, stopped: Mutex::new(None), sharing: Sharing::default() }
+        Self {
+            subject,
+            store,
+            stopped: Mutex::new(None),
+            sharing: Sharing::default(),
+            on_long_test: Box::new(|_| {}),
+        }
     }
 
     pub(crate) const fn driver(&self) -> Driver {
@@ -184,10 +197,15 @@ impl<'a> Runner<'a> {
     ) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
         let started = SystemTime::now();
+        let mut shown = started;
         let mut run = |data: &Path, originals: Option<&mut Originals>| {
             self.subject.run(world, data, &folder.path, originals, |world, _| {
                 // Another test can already fail because of this one.
                 self.note_reach(world);
+                if shown.elapsed().is_ok_and(|elapsed| elapsed >= LONG_TEST) {
+                    shown = SystemTime::now();
+                    (self.on_long_test)(Some(world));
+                }
                 if !goes_on(world) {
                     world.abandon();
                 }
@@ -208,6 +226,9 @@ impl<'a> Runner<'a> {
             }
         };
         self.note_reach(world);
+        if shown != started {
+            (self.on_long_test)(None);
+        }
         for path in &world.waits().files_named_by_ids {
             move_aside(path, started, &folder);
         }

@@ -48,6 +48,11 @@ impl Node {
         }
     }
 
+    /// Whether a thread spins or computes while the time advances.
+    pub(crate) const fn is_looping(&self) -> bool {
+        self.effort.is_busy() && !self.is_paused
+    }
+
     /// Notes that all threads are held.
     pub(super) fn note_idle(&mut self) {
         if self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Turn))) {

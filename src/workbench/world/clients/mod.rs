@@ -250,6 +250,16 @@ impl Clients {
         self.phase == Phase::Done
     }
 
+    pub(crate) fn are_running(&self) -> bool {
+        self.phase == Phase::Running
+    }
+
+    /// Ends the operations in the next microsecond.
+    pub(crate) fn lower_time_limit(&mut self, cluster: &mut Cluster) {
+        self.settings.time_limit = cluster.now + TICK - self.started;
+        cluster.schedule(cluster.now + TICK, ClientEvent::TimeLimit);
+    }
+
     pub(crate) fn are_recovering(&self) -> bool {
         self.phase == Phase::Recovering
     }

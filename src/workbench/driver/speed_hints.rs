@@ -1,4 +1,4 @@
-//! A hint for tests in virtual time that spend most of their time in starts, for example in a launcher such as `go run`.
+//! Hints for slow tests in virtual time: most of their time is in starts, as with `go run`, or a node never waits.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -7,10 +7,14 @@ use std::time::{Duration, Instant};
 use std::{env, iter};
 
 use super::program::Program;
+use crate::time;
 use crate::workbench::world::World;
 
 /// Minimum time of all starts for a hint.
 const STARTS_MIN: Duration = Duration::from_secs(3);
+
+/// Minimum virtual time without a wait for a hint. A start can be busy for a shorter time.
+const BUSY_MIN: time::Duration = time::Duration::from_millis(500);
 
 /// Bytes of a script that are searched for a launcher.
 const SCRIPT_MAX: u64 = 4096;
@@ -28,13 +32,14 @@ const LAUNCHERS: &[(&[&str], &str)] = &[
 
 /// The real time of tests, and the part of it until all nodes had responded to `init`.
 #[derive(Default)]
-pub(crate) struct Starts {
+pub(crate) struct SpeedHints {
     starting: Duration,
     total: Duration,
     /// Why a search does not copy the started nodes.
     pub(super) obstacle: Option<String>,
     has_hinted: bool,
-    hint: Option<String>,
+    has_named_busy_node: bool,
+    hints: Vec<String>,
 }
 
 /// Measures one test.
@@ -55,7 +60,7 @@ impl Stopwatch {
     }
 }
 
-impl Starts {
+impl SpeedHints {
     /// Adds a test that has ended, and makes the hint if the starts dominate.
     pub(super) fn add(&mut self, test: &Stopwatch, program: &Program) {
         let total = test.started.elapsed();
@@ -69,14 +74,28 @@ impl Starts {
         let percent = 100.0 * self.starting.div_duration_f64(self.total);
         let obstacle =
             self.obstacle.as_ref().map(|reason| format!("the program is not copied, because {reason}"));
-        self.hint = advice(program)
+        let hint = advice(program)
             .or(obstacle)
             .map(|advice| format!("starting the nodes takes {percent:.0} % of the time: {advice}"));
+        self.hints.extend(hint);
     }
 
-    /// Returns the hint, at most once.
-    pub(super) const fn take_hint(&mut self) -> Option<String> {
-        self.hint.take()
+    /// Makes a hint if a node was busy for most of a test. After a failure, the summary describes such a loop.
+    pub(super) fn add_waits(&mut self, world: &World) {
+        if self.has_named_busy_node || world.failure().is_some() || !world.silent_nodes().is_empty() {
+            return;
+        }
+        let is_most =
+            |busy: time::Duration| busy >= BUSY_MIN && busy.as_micros() > world.now().as_micros() / 4 * 3;
+        if let Some((node, _)) = world.waits().busy.iter().find(|(_, busy)| is_most(**busy)) {
+            self.has_named_busy_node = true;
+            self.hints.push(format!("n{node} never waits, which makes virtual time slow: let its loop block until the next input or timer"));
+        }
+    }
+
+    /// Returns each hint at most once.
+    pub(super) fn take_hints(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.hints)
     }
 }
 
@@ -157,15 +176,15 @@ mod tests {
     fn the_hint_comes_once_and_only_if_starts_dominate() {
         let (data, logs) = Default::default();
         let program = Program { path: "npx".into(), args: Vec::new(), data, logs, shows_stderr: false };
-        let hints_after = |starts: &mut Starts, starting| {
+        let hints_after = |starts: &mut SpeedHints, starting| {
             starts.add(&Stopwatch { started: Instant::now(), starting: Some(starting) }, &program);
             starts.take_hint().is_some()
         };
 
-        let mut starts = Starts { total: 100 * STARTS_MIN, ..Starts::default() };
+        let mut starts = SpeedHints { total: 100 * STARTS_MIN, ..SpeedHints::default() };
         assert!(!hints_after(&mut starts, STARTS_MIN));
         assert!(hints_after(&mut starts, 90 * STARTS_MIN));
         assert!(!hints_after(&mut starts, STARTS_MIN));
-        assert!(!hints_after(&mut Starts::default(), STARTS_MIN / 2));
+        assert!(!hints_after(&mut SpeedHints::default(), STARTS_MIN / 2));
     }
 }

@@ -1,0 +1,56 @@
+//! Decides from the first operations of a test that the whole test would fail.
+
+use super::silence::has_timed_out;
+use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::stats::Availability;
+use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::world::World;
+
+/// A test with fewer operations so far is short anyway.
+const OPERATIONS_MIN: usize = 100;
+
+/// Maximum operations that a checker gets. With more, a passed test would take noticeably longer.
+const CHECKED_MAX: usize = 2_000;
+
+/// Minimum refused requests of a kind that show a missing handler.
+const REFUSALS_MIN: usize = 10;
+
+/// Whether more operations cannot make a test valid. Most errors show nothing, because one later success outweighs them.
+pub(crate) fn has_failed(world: &World) -> bool {
+    let is_counted = |invocation: &&Invocation| {
+        invocation.is_complete() && world.workload().counts(invocation.operation.f)
+    };
+    let ended: Vec<_> = world.history().iter().filter(is_counted).collect();
+    if !ended.is_empty() && ended.iter().all(|invocation| has_timed_out(invocation)) {
+        return true;
+    }
+    let is_unavailable = world.settings().availability == Availability::Total
+        && ended.iter().any(|invocation| invocation.answer().is_none());
+    world.history().len() >= OPERATIONS_MIN
+        && (!world.breaches().is_empty()
+            || is_unavailable
+            || lacks_handler(world, &ended)
+            || has_anomaly(world))
+}
+
+fn lacks_handler(world: &World, ended: &[&Invocation]) -> bool {
+    world.workload().operations().into_iter().any(|kind| {
+        let mut of_kind = ended.iter().filter(|invocation| invocation.operation.f == kind);
+        of_kind.clone().count() >= REFUSALS_MIN
+            && of_kind.all(|invocation| invocation.error == Some(ErrorKind::Code(ErrorCode::NOT_SUPPORTED)))
+    })
+}
+
+/// Whether the checker finds an anomaly that final reads cannot disprove.
+fn has_anomaly(world: &World) -> bool {
+    if world.history().iter().filter(|invocation| !invocation.is_final).count() > CHECKED_MAX {
+        return false;
+    }
+    let mut finding = world.workload().check(world.history(), world.settings());
+    if finding.verdict() != Verdict::Invalid {
+        return false;
+    }
+    world.workload().final_phase().is_none()
+        || (finding.keep_certain_anomalies() && finding.verdict() == Verdict::Invalid)
+}
