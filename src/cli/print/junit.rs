@@ -35,8 +35,10 @@ pub(in crate::cli) fn with_gaps(outcome: CaseOutcome, gaps: &Gaps, notes: &[Stri
 pub(in crate::cli) fn outcome(ended: &Outcome, footer: Option<String>) -> CaseOutcome {
     // An error on stderr stands before the reason of the verdict.
     let reasons = ended.explanations.iter().take(1 + usize::from(ended.stderr_cause.is_some()));
-    let reasons =
-        ended.task_failure.clone().map_or_else(|| reasons.cloned().collect(), |reason| vec![reason]);
+    let reasons: Vec<_> = ended.task_failure.clone().map_or_else(
+        || reasons.cloned().collect(),
+        |reason| [reason].into_iter().chain(ended.lines.of_limits().map(Line::full)).collect(),
+    );
     let lines = reasons.into_iter().chain(ended.lines.of_kind(Kind::Help).map(Line::full)).chain(footer);
     let text = lines.collect::<Vec<_>>().join("\n");
     match ended.verdict {

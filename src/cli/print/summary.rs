@@ -26,6 +26,9 @@ const STDERR_MAX: usize = 8;
 /// Maximum rows of a finding without an example and a cause, which has all the facts itself.
 const ALONE_ROWS_MAX: usize = 10;
 
+/// Maximum rows for the way of a value.
+const HOPS_MAX: usize = 4;
+
 /// An outcome, and where to learn more about it.
 pub(in crate::cli) struct Summary<'a> {
     pub(in crate::cli) outcome: &'a Outcome,
@@ -82,10 +85,14 @@ impl Summary<'_> {
     }
 
     fn events(&self) -> Option<(&'static str, String)> {
-        let Outcome { verdict, failure, wrong_operations, .. } = self.outcome;
-        let folder = self.folder.filter(|_| *verdict != Status::Valid)?;
+        let Outcome { verdict, failure, wrong_operations, moment, .. } = self.outcome;
+        let has_way = moment.as_ref().is_some_and(|moment| moment.is_way);
+        if *verdict == Status::Valid && !has_way {
+            return None;
+        }
+        let folder = self.folder?;
         let is_anomaly = *verdict == Status::Invalid && failure.is_none() && !wrong_operations.is_empty();
-        let option = if is_anomaly { " --moment" } else { "" };
+        let option = if is_anomaly || has_way { " --moment" } else { "" };
         Some(("events", format!("{} logs {}{option}", self.program, quoted(folder.as_os_str()))))
     }
 
@@ -115,7 +122,7 @@ pub(in crate::cli) fn full_lines(lines: &Lines) -> Text {
         match line.kind {
             Kind::Stderr => text.push_output(format_args!("    {}", line.text)),
             Kind::Moment => text.push(format_args!("  {}:", line.text)),
-            Kind::State => text.push(format_args!("    {}", line.text)),
+            Kind::State | Kind::Hop => text.push(format_args!("    {}", line.text)),
             _ => text.push(format_args!("  {}", line.full())),
         }
         previous = Some(line.kind);
@@ -123,11 +130,22 @@ pub(in crate::cli) fn full_lines(lines: &Lines) -> Text {
     text
 }
 
+fn add_hops(screen: &mut Screen, lines: &Lines) {
+    let mut hops: Vec<_> = lines.of_kind(Kind::Hop).map(|hop| format!("  {}", hop.text)).collect();
+    if hops.len() > HOPS_MAX {
+        let others = hops.split_off(HOPS_MAX - 1).len();
+        hops.push(format!("  and {others} more hops, which --verbose lists"));
+    }
+    screen.group(Rank::Steps, hops, 1);
+}
+
 /// Adds the lines of a short summary. Without a finding, they qualify a valid verdict, so none of them is left out.
 pub(in crate::cli) fn add_lines(screen: &mut Screen, lines: &Lines) {
     let texts = |kind| lines.of_kind(kind).map(Line::short);
     let Some(finding) = lines.first(Kind::Finding) else {
         texts(Kind::Overview).chain(texts(Kind::Total)).for_each(|total| screen.figure(total));
+        texts(Kind::Cause).for_each(|cause| screen.paragraph("why", cause));
+        add_hops(screen, lines);
         return texts(Kind::Note).for_each(|note| screen.paragraph("note", note));
     };
 
@@ -142,6 +160,7 @@ pub(in crate::cli) fn add_lines(screen: &mut Screen, lines: &Lines) {
         screen.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
     }
 
+    add_hops(screen, lines);
     texts(Kind::Overview).for_each(|total| screen.figure(total));
     // The other lines of an experiment have its first difference, which is often a correct reaction.
     screen.group(Rank::Steps, texts(Kind::Experiment).take(1).map(str::to_owned), 2);

@@ -129,7 +129,7 @@ impl<'a> Runner<'a> {
         let recorded = report::write_recordings(&world, &folder);
         let give_up = || Some(format!("before the verdict: the recordings are in {}", folder.display()));
         let check = || progress.check(&world, || judge(job, &world));
-        let results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, check);
+        let mut results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, check);
         drop(progress);
 
         // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
@@ -145,6 +145,12 @@ impl<'a> Runner<'a> {
         }
 
         let description = job.program.describe();
+        if let Some(exercise) = &job.task
+            && results.verdict == Verdict::Valid
+            && ending.cut_short.is_none()
+        {
+            results.excess = exercise.task.excess(&Report::new(&world, &results, &description));
+        }
         let report = Report {
             cut_short: ending.cut_short.as_deref(),
             hints: &ending.hints,

@@ -38,6 +38,14 @@ const STEP_DISTANCE_MAX: usize = 200;
 
 /// Returns at most [`EVENTS_MAX`] events, in their order.
 pub(crate) fn of_moment<'a>(log: &'a Log, moment: &Moment) -> Vec<&'a Record> {
+    if moment.is_way {
+        let is_on_way = |record: &&Record| {
+            record.operation.is_some_and(|index| moment.operations.contains(&index))
+                || record.message.is_some_and(|id| moment.messages.contains(&(id as u64)))
+        };
+        return log.records.iter().filter(is_on_way).take(EVENTS_MAX).collect();
+    }
+
     let mut excerpt = Excerpt { log, moment, chosen: BTreeSet::new() };
     let is_between_servers = |record: &Record| {
         log.message(record).is_some_and(|message| !is_client(&message.src) && !is_client(&message.dest))

@@ -17,6 +17,7 @@ use crate::workbench::history::data::Data;
 use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::spread::Way;
 use crate::workbench::world::World;
 
 /// Maximum operations of each source of evidence, and maximum messages.
@@ -38,6 +39,9 @@ pub(crate) struct Moment {
     pub(crate) value: Option<i64>,
     /// The first difference from the test without a fault, if a reduction has run that test.
     pub(crate) difference: Option<Place>,
+    /// Whether nothing is wrong, and the messages are the way of a value in a test that has missed a limit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_way: bool,
 }
 
 /// A time at a node.
@@ -52,8 +56,11 @@ pub(crate) struct Place {
 }
 
 impl Moment {
-    /// Returns `None` if the test is valid, or if its verdict is about no single event.
+    /// Returns `None` if the test has passed, or if its verdict is about no single event.
     pub(crate) fn of(world: &World, results: &Results) -> Option<Self> {
+        if let Some(way) = &results.excess.way {
+            return Self::of_way(way, world);
+        }
         let focus = Focus::of(world, results)?.at_end_of_anomaly(world, results);
         let error = match focus.operation {
             Some(index) => Place::end_of(index, world)?,
@@ -65,6 +72,7 @@ impl Moment {
             operations: Vec::new(),
             messages: Vec::new(),
             value: None,
+            is_way: false,
             difference: results.difference.map(|(node, at)| Place::new(Some(node), at)),
         };
 
@@ -76,6 +84,18 @@ impl Moment {
             }
         }
         Some(moment)
+    }
+
+    fn of_way(way: &Way, world: &World) -> Option<Self> {
+        Some(Self {
+            place: Place::end_of(way.operation, world)?,
+            noticed_us: way.arrived.as_micros(),
+            operations: vec![way.operation],
+            messages: way.hops.iter().map(|hop| hop.message.id).collect(),
+            value: Some(way.value),
+            difference: None,
+            is_way: true,
+        })
     }
 
     fn add_evidence(&mut self, wrong: usize, world: &World, results: &Results) {

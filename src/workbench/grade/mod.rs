@@ -31,6 +31,7 @@ use crate::workbench::report::Report;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::file_error::toml_error;
+use crate::workbench::verdict::limits::Excess;
 use crate::workbench::verdict::requirement::unmet_in_task;
 
 /// The end of the reason why a valid test fails a requirement of its task.
@@ -282,14 +283,31 @@ impl Task {
     pub(crate) fn check_rules(&self, report: &Report<'_>, outcome: &Outcome) -> Option<String> {
         let unmet = || unmet_in_task(report.world, &report.results.names, self.requirements);
         let unmet = || unmet().map(|reason| format!("{reason}. {REQUIRES_MORE}"));
-        self.judge(&outcome.json()).or_else(unmet)
+        let results = outcome.json();
+        let missed: Vec<_> = self.limits.iter().filter_map(|limit| limit.judge(&results)).collect();
+        if missed.is_empty() { unmet() } else { Some(missed.join("; ")) }
     }
 
-    /// Returns the hint if a test has missed a limit. It is no advice for other failures, which have several causes.
+    /// Explains the figures of a valid test that are above their limits.
+    pub(crate) fn excess(&self, report: &Report<'_>) -> Excess {
+        if self.limits.is_empty() {
+            return Excess::default();
+        }
+        let results = report.json();
+        let is_exceeded = |limit: &&Limit| {
+            let found = results.pointer(&limit.value).and_then(Value::as_f64);
+            found.zip(limit.max).is_some_and(|(found, max)| found > max)
+        };
+        let figures: Vec<_> = self.limits.iter().filter(is_exceeded).map(|limit| &*limit.value).collect();
+        Excess::of(report.world, &figures)
+    }
+
+    /// Returns the hint if a test has missed a limit, and does not show why. It is no advice for other failures, which have several causes.
     pub(crate) fn hint_for(&self, test: &Outcome) -> Option<&str> {
         let has_missed_limit =
             test.task_failure.as_ref().is_some_and(|reason| !reason.ends_with(REQUIRES_MORE));
-        Some(&*self.hint).filter(|hint| has_missed_limit && !hint.is_empty())
+        Some(&*self.hint)
+            .filter(|hint| has_missed_limit && test.lines.of_limits().next().is_none() && !hint.is_empty())
     }
 
     /// The points for a program that passes.

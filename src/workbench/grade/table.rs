@@ -123,13 +123,21 @@ impl Graded<'_> {
         crossing.or_else(|| gap.map(Gap::to_string))
     }
 
-    /// Returns the short summary of the last test if that has a finding, or else one line with the reason.
+    /// Returns the short summary of the last test if that has a finding, or else the reason and its explanation.
     pub(crate) fn lines(&self) -> Lines {
         match &self.test {
             Some(test) if test.lines.first(Kind::Finding).is_some() => {
                 Lines(test.lines.0.iter().filter(|line| line.is_short()).cloned().collect())
             }
-            _ => Lines(Vec::from_iter(self.reason().map(|reason| Line::new(Kind::Finding, reason)))),
+            test => {
+                let reason = self.reason().map(|reason| Line::new(Kind::Finding, reason));
+                Lines(
+                    reason
+                        .into_iter()
+                        .chain(test.iter().flat_map(|test| test.lines.of_limits().cloned()))
+                        .collect(),
+                )
+            }
         }
     }
 

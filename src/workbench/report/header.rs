@@ -69,7 +69,11 @@ fn summary(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) ->
         },
         (Status::Valid, _) => html! {
             @if let Some(reason) = task_failure {
-                section.reason { p.lead { strong { "The test fails its task: " (printable(reason)) } } }
+                section.reason {
+                    p.lead { strong { "The test fails its task: " (printable(reason)) } }
+                    (causes_and_help(lines))
+                    (excerpt("The way of this value", &texts(lines, Kind::Hop)))
+                }
             } @else if outcome.gaps.is_empty() {
                 p { "Every result is correct for " (workload.name) "." }
             } @else {

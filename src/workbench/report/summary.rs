@@ -43,6 +43,7 @@ pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>) -> Lines {
     let totals = operations.into_iter().chain(latencies.map(|latencies| format!("latency: {latencies}")));
     lines.0.extend(totals.map(|total| Line::new(Kind::Overview, total).at_end()));
     add_figures(report, is_valid, &mut lines);
+    lines.0.extend(results.excess.lines.0.iter().cloned().map(Line::at_end));
     lines.finish(lead.and_then(|lead| results.help(lead)))
 }
 

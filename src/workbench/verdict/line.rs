@@ -34,6 +34,8 @@ pub(crate) enum Kind {
     Mistake,
     /// A cause that the journal proves.
     Cause,
+    /// A message on the way of a slow value.
+    Hop,
     /// The number of all operations, or their latency.
     Overview,
     /// Another figure of the whole test.
@@ -128,6 +130,11 @@ impl Lines {
 
     pub(crate) fn of_kind(&self, kind: Kind) -> impl Iterator<Item = &Line> {
         self.0.iter().filter(move |line| line.kind == kind)
+    }
+
+    /// The lines that explain a missed limit, if the test is valid.
+    pub(crate) fn of_limits(&self) -> impl Iterator<Item = &Line> {
+        self.of_kind(Kind::Cause).chain(self.of_kind(Kind::Hop))
     }
 
     pub(crate) fn first(&self, kind: Kind) -> Option<&str> {

@@ -17,6 +17,8 @@ pub(crate) mod gap;
 mod incomplete;
 mod judge;
 pub(crate) mod lead;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
+pub(crate) mod limits;
 pub(crate) mod line;
 mod logged;
 mod order;
@@ -24,6 +26,8 @@ pub(crate) mod purpose;
 mod reason;
 pub(crate) mod requirement;
 pub(crate) mod silence;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
+pub(crate) mod spread;
 mod stalls;
 #[doc(hidden)]
 pub mod why;
@@ -33,6 +37,7 @@ use std::sync::Arc;
 
 use self::errors::ErrorLine;
 pub(crate) use self::evidence::unobserved_effect;
+use self::limits::Excess;
 use self::logged::Logged;
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;
@@ -123,6 +128,8 @@ pub struct Results {
     pub(crate) experiment: Vec<String>,
     /// The node and the time of the first difference that `experiment` describes.
     pub(crate) difference: Option<(usize, Instant)>,
+    /// Why a valid test is above the limits of its task. Only a command sets it.
+    pub(crate) excess: Excess,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// The workload's name.
@@ -457,6 +464,7 @@ impl Results {
             states: Vec::new(),
             experiment: Vec::new(),
             difference: None,
+            excess: Excess::default(),
             names,
             is_test: !world.is_recorded(),
             workload,

@@ -7,6 +7,7 @@ use crate::workbench::events::moment::Moment;
 use crate::workbench::report::finished::Report;
 use crate::workbench::text::format::printable;
 use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::spread::Way;
 
 /// Maximum numbers of operations and of messages with a label, apart from the selection.
 const LABELLED_MAX: usize = 3;
@@ -19,6 +20,9 @@ const MARGIN_MIN: Duration = Duration::from_millis(50);
 /// The span contains them all, except for a final read that has only noticed the damage.
 pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     let Report { world, results, .. } = report;
+    if let Some(way) = &results.excess.way {
+        return Some(of_way(way));
+    }
     let focus = Focus::of(world, results)?;
     let (mut operations, mut messages) = match results.why.first() {
         _ if focus.operation.is_none() => (Vec::new(), Vec::new()),
@@ -49,7 +53,7 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
 
     let from = *times.iter().min()?;
     let to = end.min(*times.iter().max()?).max(from);
-    let margin = ((to - from).as_micros() / 5).max(MARGIN_MIN.as_micros());
+    let margin = margin(to - from);
     let is_of_checker = focus.operation.is_some()
         && results.finding.offending(world.history()).first() == focus.operation.as_ref();
     let reason =
@@ -69,4 +73,23 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
         "from": from.as_micros().saturating_sub(margin),
         "to": to.as_micros() + margin,
     }))
+}
+
+fn of_way(way: &Way) -> Json {
+    let margin = margin(way.arrived - way.added);
+    json!({
+        "operation": null,
+        "reason": null,
+        "node": null,
+        "moment": {"operation": way.operation, "message": null, "node": null, "at": way.added.as_micros()},
+        "operations": [way.operation],
+        "messages": way.hops.iter().map(|hop| hop.message.id).collect::<Vec<_>>(),
+        "from": way.added.as_micros().saturating_sub(margin),
+        "to": way.arrived.as_micros() + margin,
+    })
+}
+
+/// Returns the microseconds that the view has on each side of a span.
+fn margin(span: Duration) -> u64 {
+    (span.as_micros() / 5).max(MARGIN_MIN.as_micros())
 }
