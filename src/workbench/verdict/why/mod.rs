@@ -8,7 +8,7 @@
 //! - the nodes that a message can have reached since a write, directly or through other nodes
 //! - a value that is unique in the test: an element of a set that is at least 100, and was in no message before its `add`
 //!
-//! Keys, offsets and other small numbers are no evidence, because they occur in many fields. The lost values of a set are
+//! Keys, offsets and other small numbers are no evidence by themselves, because they occur in many fields. The lost values of a set are
 //! explained, but not the values that were in transit during a read.
 
 mod calls;
@@ -20,6 +20,7 @@ mod erased;
 mod evidence;
 mod last_input;
 mod missed;
+mod offsets;
 mod overwritten;
 mod reason;
 mod service;
@@ -117,11 +118,14 @@ fn is_about(why: &Why, shown: &[usize]) -> bool {
 
 fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
-        Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
+        Question::Missed(missed) => erased::why(evidence, missed)
+            .or_else(|| offsets::unwritten(evidence, missed))
+            .or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
             .or_else(|| doubled::rounded(evidence, *first, *again, what))
-            .or_else(|| erased::of_sends(evidence, [*first, *again])),
+            .or_else(|| erased::of_sends(evidence, [*first, *again]))
+            .or_else(|| offsets::ignored_cas(evidence, [*first, *again])),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {
