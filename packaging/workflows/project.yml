@@ -26,9 +26,10 @@ jobs:
           mv .messenger ../messenger-sources
           sed -i '/maelstrom-messenger/s|path = "[^"]*"|path = "../messenger-sources"|' Cargo.toml
       - run: messenger test --strict --junit results/task.xml
-      - if: hashFiles('regressions/*.json') != ''
+      - if: ${{ !cancelled() && hashFiles('regressions/*.json') != '' }}
         run: messenger test --strict --plan regressions --junit results/regressions.xml
-      - run: messenger explore --strict --for 60 --junit results/search.xml
+      - if: ${{ !cancelled() }}
+        run: messenger explore --strict --for 60 --junit results/search.xml
       - if: always()
         uses: actions/upload-artifact@v4
         with:

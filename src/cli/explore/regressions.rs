@@ -13,7 +13,9 @@ use crate::cli::print::terminal::{print_error, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
-use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runner, Seeds, fits, run_saved};
+use crate::workbench::explore::search::{
+    EndedSeed, Findings, Observer as _, Runner, Seeds, fits, is_within_rules, run_saved,
+};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload;
@@ -60,7 +62,10 @@ pub(super) fn run(
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
-        unknown += usize::from(tried.verdict == Verdict::Unknown);
+        if tried.verdict == Verdict::Unknown {
+            unknown += 1;
+            findings.gaps.add(Gap::UnknownPlan(name(&file)));
+        }
         let Some(failure) = &tried.failure else { continue };
 
         let (references, summary) = output.report(&run, Size::Reduced(None))?;
@@ -94,10 +99,10 @@ pub(super) fn run(
 
 /// Returns the gap of the plans that do not fit a search. Those of another workload or task belong to another search.
 fn gap(output: &Output<'_>, skipped: &Saved, seeds: &Seeds) -> Option<Gap> {
-    if output.line.flags.has("--task") {
-        return None;
-    }
-    let own = skipped.iter().filter(|(_, plan)| plan.workload.name() == seeds.swarm.workload.name());
+    let own = skipped.iter().filter(|(_, plan)| match output.search.task {
+        Some(_) => is_within_rules(plan, seeds),
+        None => plan.workload.name() == seeds.swarm.workload.name(),
+    });
     let files: Vec<_> = own.map(|(file, _)| file.clone()).collect();
     plan_folder::skipped(FLAG, output.args.regressions.as_ref()?, &files)
 }

@@ -53,9 +53,11 @@ impl Test {
         }
 
         let job = Job::new(flags.clone(), line)?;
-        let mut gaps = Gaps::of_settings(&job.plan.settings, job.plan.operations.is_some());
-        if job.plan.operations.as_ref().is_some_and(Vec::is_empty) {
-            gaps.add(Gap::NoOperation);
+        let mut gaps = Gaps::of_settings(&job.plan.settings, job.plan.operations.as_deref());
+        if job.plan.operations.as_ref().is_some_and(Vec::is_empty)
+            && !job.plan.settings.search.requires_progress
+        {
+            gaps.add(Gap::EmptyPlan);
         }
         gaps.extend(skipped);
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;

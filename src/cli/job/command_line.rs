@@ -99,7 +99,9 @@ impl<'a> CommandLine<'a> {
         if project.skips_build {
             self.add_gap(Gap::SkippedBuild);
         }
-        project.prepare(flags)
+        project.prepare(flags)?;
+        // A build such as `make clean all` can have removed the folders.
+        result_files::create(flags)
     }
 
     /// Prints probable mistakes in the flags, and keeps them for the file of `--junit`.

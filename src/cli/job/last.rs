@@ -43,7 +43,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     // The plan and the seed are no change of the task, but the other flags of the test can be.
     if let Some(exercise) = &mut job.task {
         exercise.changes = task::changes(&exercise.task, &recorded, line)?;
-        exercise.omissions = Flags::default();
+        exercise.omissions = given.only(&["--seed"]);
     }
     origin::check(None, Some(&origin), &job.program, line)?;
     job.check()?;

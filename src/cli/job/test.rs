@@ -62,10 +62,11 @@ impl<'a> Job<'a> {
 
         let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
         // Without its task, the plan would pass although nothing has changed.
+        let mut recorded = None;
         if let Some(origin) = origin.as_ref().filter(|origin| origin.outcome.task_failure.is_some())
             && flags.only(&TASK_FLAGS).is_empty()
         {
-            flags = flags.chain(&origin.flags(line)?.only(&TASK_FLAGS));
+            flags = flags.chain(&recorded.insert(origin.flags(line)?).only(&TASK_FLAGS));
         }
 
         let task = task::of(&flags)?;
@@ -86,7 +87,11 @@ impl<'a> Job<'a> {
             Some(task) if is_exercise && !has_seeds => task::test_count(task, args.job.sim),
             _ => args.test_count,
         };
-        let task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
+        let mut task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
+        // The plan of a task's test is no change of that task.
+        if let (Some(exercise), Some(recorded)) = (&mut task, recorded) {
+            exercise.changes = task::changes(&exercise.task, &recorded, line)?;
+        }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
         plan.settings.search.joins_messages = is_exercise && program.driver() == Driver::Traced;
         Ok(Self { program, plan, count, task, origin, flags })
@@ -110,7 +115,7 @@ impl<'a> Job<'a> {
         if !self.flags.has("--graded") {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
-        gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.is_some()));
+        gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.as_deref()));
         gaps
     }
 

@@ -6,9 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::world::plan::PlannedOperation;
 
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
+
+/// Maximum operations of a short plan.
+pub(super) const SHORT_PLAN_MAX: usize = 20;
 
 /// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -22,6 +26,8 @@ pub(crate) enum Gap {
         flag: String,
         names: String,
     },
+    /// The saved plan in this file has run without a verdict.
+    UnknownPlan(String),
     ProgramOnPath {
         submission: String,
         program: String,
@@ -68,6 +74,7 @@ impl fmt::Display for Gap {
                 write!(f, "{submission} has no file {program}, so the program on PATH ran")
             }
             Self::ChangedTask(flags) => write!(f, "the task is changed by {flags}"),
+            Self::UnknownPlan(file) => write!(f, "the verdict of the saved plan {file} is unknown"),
             Self::MissingSeeds => f.write_str("--seeds leaves out tests of the task"),
             Self::UncheckedConversation => f.write_str("a conversation checks no output"),
             Self::NoOperation => f.write_str("the test has no operation"),
@@ -102,13 +109,16 @@ impl From<Gap> for String {
 pub(crate) struct Gaps(Vec<Gap>);
 
 impl Gaps {
-    /// Returns the gaps that the settings of a test show. Planned operations need no rate, and select their own nodes.
-    pub(crate) fn of_settings(settings: &Settings, has_planned_operations: bool) -> Self {
+    /// Returns the gaps that the settings of a test show.
+    pub(crate) fn of_settings(settings: &Settings, planned: Option<&[PlannedOperation]>) -> Self {
         let mut gaps = Self::default();
-        if !has_planned_operations && settings.rate == Some(0.0) {
+        if planned.is_none() && settings.rate == Some(0.0) {
             gaps.add(Gap::NoOperation);
         }
-        if !has_planned_operations && settings.workers < settings.nodes {
+        // A reduction removes the clients that a failure does not need.
+        let may_be_reduced = planned
+            .is_some_and(|planned| planned.len() <= SHORT_PLAN_MAX || settings.search.requires_progress);
+        if !may_be_reduced && settings.workers < settings.nodes {
             gaps.add(Gap::FewClients);
         }
         if settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit) {

@@ -2,14 +2,12 @@
 
 #[cfg(all(unix, feature = "cli"))]
 use super::gap::Gap;
+use super::gap::SHORT_PLAN_MAX;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::{ErrorKind, Invocation};
 use crate::workbench::world::World;
-
-/// Maximum operations of a short plan.
-const OPERATIONS_MAX: usize = 20;
 
 /// `planned_operations` is the number of operations of the test's plan, if it repeats one. `checked` is the checker's verdict.
 pub(super) fn of_command(world: &World, planned_operations: Option<usize>, checked: Verdict) -> Purpose {
@@ -25,7 +23,7 @@ pub(super) fn of_command(world: &World, planned_operations: Option<usize>, check
 fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> bool {
     // A reduction that reached its time limit leaves a longer plan. It has enough results for its checker.
     let is_partly_reduced = world.settings().search.requires_progress && checked == Verdict::Valid;
-    let is_short = operations <= OPERATIONS_MAX || is_partly_reduced;
+    let is_short = operations <= SHORT_PLAN_MAX || is_partly_reduced;
     let is_served = operations == 0 || world.history().iter().any(has_result);
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
@@ -33,7 +31,7 @@ fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> boo
 /// Returns why a valid test of a short or saved plan does not show that its failure is mended.
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) fn gap_of_plan(world: &World, planned_operations: usize) -> Option<Gap> {
-    let is_short = planned_operations <= OPERATIONS_MAX;
+    let is_short = planned_operations <= SHORT_PLAN_MAX;
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
     let is_from_search = world.settings().search.requires_progress;
     // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.

@@ -50,6 +50,10 @@ fn prepare() -> Option<PathBuf> {
         ("empty", json!({"operations": []})),
         ("crash", json!({"operations": [], "requires_progress": true})),
         ("unstarted", json!({"operations": [echo, echo]})),
+        (
+            "unknown/long",
+            json!({"workload": "broadcast", "operations": vec![json!({"at": "0s", "worker": 0, "f": "read"}); 21]}),
+        ),
         ("saved/idle", json!({"faults": ["partition n0|n1 at 0s"]})),
         (
             "deaf",
@@ -153,6 +157,14 @@ fn each_gap_is_in_each_output_of_each_command() {
     }
     let search = format!("explore --seeds 1 {ECHO} --nemesis none --regressions saved {BIN}");
     assert_gap(root, &search, "--regressions saved skips idle.json");
+    let search = format!("explore --seeds 1 --task 1 --isolate --regressions single {BIN}");
+    write(root, "single/a.json", r#"{"workload": "echo", "nodes": 1}"#);
+    assert_gap(root, &search, "--regressions single skips a.json");
+    assert_gap(
+        root,
+        "explore -w broadcast --seeds 1 --regressions unknown",
+        "the verdict of the saved plan long.json is unknown",
+    );
 
     write_suite(root, &format!("test = '{ECHO}'"));
     for grade in ["grade suite.toml", CLASS] {
@@ -194,6 +206,7 @@ fn strict_is_a_key_and_hides_no_failure() {
         run_in(root, command, 2);
     }
     run_in(root, "merge s.json --no-project", 0);
+    run_in(&root.join("store"), "test --task 3b --planted --sim --seed 1", 2);
     assert!(!run_in(root, &format!("test {ECHO}"), 2).contains("Everything looks good"));
     assert!(!run_in(root, "test --task 3b,3c --planted --test-count 2", 1).contains("--strict"));
 }

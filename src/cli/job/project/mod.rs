@@ -80,8 +80,10 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let file = folder.as_deref().unwrap_or(here).join(PROJECT_FILE);
     let read = || file::read(&file, &keys::all(program));
     if command.get_name() == "merge" {
-        let entries = if folder.as_deref().is_none_or(place::is_own) { read()? } else { Vec::new() };
-        return Ok((add_keys(&mut given, entries, None)?.0, Project::default()));
+        // This key runs nothing, so the file can be another user's. A mistake in it must not stop `merge`.
+        let mut words = typed.to_vec();
+        words.splice(1..1, strict_word(&read().inspect_err(|error| print_note(error)).unwrap_or_default()));
+        return Ok((words, Project::default()));
     }
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
@@ -113,7 +115,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     Ok((words, Project { folder, build, warnings, skips_build, is_used, sim }))
 }
 
-/// Returns the words of a command in a subfolder that names its own program. It uses only the store of the project.
+/// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.
 fn with_other_program(
     given: &Given<'_>,
     entries: &[Entry],
@@ -127,7 +129,14 @@ fn with_other_program(
     {
         words.splice(1..1, store);
     }
+    if given.leaves("strict") {
+        words.splice(1..1, strict_word(entries));
+    }
     (words, Project { skips_build: skips_build(entries, folder, &given.flags), ..Project::default() })
+}
+
+fn strict_word(entries: &[Entry]) -> Option<OsString> {
+    matches!(find(entries, "strict")?.value, Value::Switch(true)).then(|| "--strict".into())
 }
 
 fn store_words(entries: &[Entry], folder: &Path) -> io::Result<[OsString; 2]> {

@@ -38,7 +38,7 @@ pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
 pub(crate) use self::references::References;
 use self::runner::Start;
 pub(crate) use self::runner::{Run, Runner};
-pub(crate) use self::saved::{fits, run_saved};
+pub(crate) use self::saved::{fits, is_within_rules, run_saved};
 pub(crate) use self::seeds::{NOTHING_DRAWN, Seeds, default_faults, nodes_in_faults};
 pub(crate) use self::shard::Shard;
 pub(crate) use self::short::short_failure;
@@ -270,7 +270,7 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
-        state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.is_some()));
+        state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.as_deref()));
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());

@@ -13,6 +13,15 @@ use crate::workbench::world::plan::Plan;
 
 /// Whether a node that is right for this search has to pass the plan.
 pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
+    let (saved, fixed) = (&plan.settings, &seeds.swarm.fixed);
+    is_within_rules(plan, seeds)
+        && saved.search.separation.has_hosts() == fixed.search.separation.has_hosts()
+        && saved.search.separation <= fixed.search.separation
+        && saved.init_timeout() >= fixed.init_timeout()
+}
+
+/// Like [`fits`], without the options that only say how the nodes run.
+pub(crate) fn is_within_rules(plan: &Plan, seeds: &Seeds) -> bool {
     let Swarm { workload, fixed, drawn } = &seeds.swarm;
     let saved = &plan.settings;
     let is_searched = |fault| fixed.has_fault(|searched| includes(searched, fault));
@@ -25,9 +34,6 @@ pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
         && [Availability::None, fixed.availability].contains(&saved.availability)
         && saved.search.requirements.iter().all(is_required)
         && (saved.search.orders_links || !fixed.search.orders_links)
-        && saved.search.separation.has_hosts() == fixed.search.separation.has_hosts()
-        && saved.search.separation <= fixed.search.separation
-        && saved.init_timeout() >= fixed.init_timeout()
         && (drawn.nodes || saved.nodes == fixed.nodes)
         && (drawn.latency || saved.latency.mean <= fixed.latency.mean)
 }
