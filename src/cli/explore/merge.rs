@@ -28,7 +28,7 @@ pub(crate) struct MergeArgs {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
-    /// Exit with status 2 if the search has passed with a gap, such as a changed task
+    /// Exit with status 2 if a pass has a gap
     #[arg(long)]
     strict: bool,
     /// Ignore messenger.toml
@@ -85,6 +85,7 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if search.as_ref().is_some_and(|(search, _)| search.is_built_in(line)) {
         print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
     }
+    let is_changed = search.as_ref().is_some_and(|(search, _)| !search.changes.is_empty());
     let task = search.and_then(|(search, _)| search.task);
     let gaps =
         if verdict == Verdict::Valid { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
@@ -94,7 +95,9 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         }
         print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
     } else {
-        conclusion.extend(gaps);
+        // Scripts read the last line. It is the verdict, unless the task is changed.
+        let place = if is_changed { conclusion.len() } else { 0 };
+        conclusion.splice(place..place, gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
     Ok(strict_status(verdict_status(verdict), args.strict, !merged.findings.gaps.is_empty()))

@@ -225,7 +225,7 @@ fn search_and_print(
         }
         text.extend(coverage::lines(&coverage, runner.driver(), data_folder, is_brief));
     }
-    if output.program.lacks_race_detector() {
+    if output.program.has_race_detector() == Some(false) {
         text.push(coverage::DATA_RACES.to_owned());
     }
     text.extend(coverage::shared_starts(findings.shared_starts));

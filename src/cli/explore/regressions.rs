@@ -62,6 +62,7 @@ pub(super) fn run(
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
+        findings.gaps.extend(output.program.gap_of_saved(&file));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));

@@ -1,9 +1,11 @@
 //! The nodes that a job tests.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{env, fs, io};
+
+use memchr::memmem;
 
 use super::command_line::CommandLine;
 use super::options::{JobArgs, program};
@@ -16,6 +18,7 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
 use crate::workbench::report::outcome;
 use crate::workbench::traced;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::answer_within;
 use crate::workbench::world::plan::Plan;
@@ -153,11 +156,20 @@ impl<'a> Program<'a> {
         self.own.is_built_in(self.bin.is_some())
     }
 
-    /// Whether the file of `--bin` is a program of Go without the race detector.
-    pub(in crate::cli) fn lacks_race_detector(&self) -> bool {
-        let Some(Ok(file)) = self.bin.as_ref().map(fs::read) else { return false };
-        let has = |text: &[u8]| memchr::memmem::find(&file, text).is_some();
-        has(b"\xff Go buildinf:") && !has(b"WARNING: DATA RACE")
+    /// Whether the file of `--bin` has Go's race detector. Returns `None` unless it is a program of Go.
+    pub(in crate::cli) fn has_race_detector(&self) -> Option<bool> {
+        /// The size of a pointer follows this text in each such program.
+        const GO: &[u8] = b"\xff Go buildinf:";
+
+        let file = fs::read(self.bin.as_ref()?).ok()?;
+        let is_go = memmem::find_iter(&file, GO).any(|start| file.get(start + GO.len()) == Some(&8));
+        is_go.then(|| memmem::find(&file, b"WARNING: DATA RACE").is_some())
+    }
+
+    /// Returns the gap of a saved data race that this program cannot report. A search names each file by its finding.
+    pub(in crate::cli) fn gap_of_saved(&self, plan: &Path) -> Option<Gap> {
+        let is_race = plan.file_name()?.to_string_lossy().contains("-data-race-");
+        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
     }
 
     /// Returns what an outcome records of these nodes.

@@ -13,7 +13,9 @@ use super::program::Program;
 use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
+use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{effects, purpose};
 use crate::workbench::workload;
@@ -93,7 +95,9 @@ impl<'a> Job<'a> {
             exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
-        plan.settings.search.joins_messages = is_exercise && program.driver() == Driver::Traced;
+        if is_exercise && program.driver() == Driver::Traced {
+            overlap_handlers(&mut plan, &program);
+        }
         Ok(Self { program, plan, count, task, origin, flags })
     }
 
@@ -115,6 +119,7 @@ impl<'a> Job<'a> {
         if !self.flags.has("--graded") {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
+        gaps.extend(self.flags.value("--plan").and_then(|plan| self.program.gap_of_saved(Path::new(plan))));
         gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.as_deref()));
         gaps
     }
@@ -124,6 +129,9 @@ impl<'a> Job<'a> {
         let mut gaps = Gaps::default();
         if let Some(operations) = &self.plan.operations {
             gaps.extend(purpose::gap_of_plan(world, operations.len()));
+        }
+        if self.origin.as_ref().is_some_and(|origin| origin.outcome.is_shortened) {
+            gaps.add(Gap::ShortenedPlan);
         }
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.flags.has("--graded") && !allows_idle_faults {
@@ -170,5 +178,21 @@ impl<'a> Job<'a> {
     pub(in crate::cli) fn description(&self, seed: u64) -> Vec<String> {
         let words = self.flags(seed).filter(describes_test).words();
         words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
+    }
+}
+
+/// Lets some handlers of a node begin before others end, as a race detector needs.
+fn overlap_handlers(plan: &mut Plan, program: &Program<'_>) {
+    /// A stall lasts for about two requests of these exercises.
+    const STALL_MAX: Duration = Duration::from_millis(2);
+    /// This time has about a hundred of the rarest requests, `list_committed_offsets`.
+    const STALLS_END: Duration = Duration::from_secs(6);
+
+    let settings = &mut plan.settings;
+    settings.search.joins_messages = true;
+    // A commit follows the response to its poll at once, so no other operation can join it.
+    if plan.workload.name() == "kafka" && program.has_race_detector() == Some(true) {
+        let action = Action::Stall(STALL_MAX, settings.node_numbers().collect());
+        settings.planned_faults.push(PlannedFault { action, at: Duration::ZERO, lasts: Some(STALLS_END) });
     }
 }

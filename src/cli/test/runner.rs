@@ -133,7 +133,9 @@ impl<'a> Runner<'a> {
         drop(progress);
 
         // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
-        let is_confirmed = || results.verdict == Verdict::Invalid && certain::has_failed(&world);
+        let is_confirmed = || {
+            results.verdict == Verdict::Invalid && (results.failure.is_some() || certain::has_failed(&world))
+        };
         if world.is_shortened() && ending.cut_short.is_none() && !is_confirmed() {
             fs::remove_dir_all(&folder).map_err(with_path(&folder))?;
             return self.run_test(job, subject, plan, false);
@@ -228,7 +230,12 @@ impl<'a> Runner<'a> {
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = gaps.map(Gap::line).collect();
         // A task can require more than a valid test, and has its own last line.
-        if job.task.is_none() && !outcome.gaps.iter().any(|gap| gap.is_of_run() || self.args.output.strict) {
+        if job.task.is_none()
+            && !outcome
+                .gaps
+                .iter()
+                .any(|gap| gap.is_of_run() || self.args.output.strict || self.screen().is_some())
+        {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }
         lines
@@ -268,7 +275,13 @@ impl<'a> Runner<'a> {
         };
         if let Some((exercise, reason)) = job.task.as_ref().zip(outcome.task_failure.as_ref()) {
             let [before, after] = [format!("task {}: ", exercise.task.name), format!(": {reason}")];
-            text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
+            if let Some(mut screen) = self.screen() {
+                screen.verdict(&before, Verdict::Invalid, "FAILED", "");
+                screen.paragraph("", reason);
+                text.append(&screen.finish());
+            } else {
+                text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
+            }
             let hint = exercise.task.hint_for(outcome).filter(|_| !self.args.task.is_empty());
             text.append(&hint.iter().map(|hint| format!("hint: {hint}")).collect());
         }
@@ -281,7 +294,7 @@ impl<'a> Runner<'a> {
         let seeds = if count == 1 {
             format!("seed {seed}")
         } else {
-            format!("seeds {seed} to {}", seed.wrapping_add(count - 1))
+            format!("seeds {seed}-{}", seed.wrapping_add(count - 1))
         };
         let task = job.task.as_ref().map(|exercise| &exercise.task);
         let mut screen = self.screen().unwrap_or_else(Screen::unlimited);

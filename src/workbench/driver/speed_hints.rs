@@ -178,7 +178,7 @@ mod tests {
         let program = Program { path: "npx".into(), args: Vec::new(), data, logs, shows_stderr: false };
         let hints_after = |starts: &mut SpeedHints, starting| {
             starts.add(&Stopwatch { started: Instant::now(), starting: Some(starting) }, &program);
-            starts.take_hint().is_some()
+            starts.take_hints().pop().is_some()
         };
 
         let mut starts = SpeedHints { total: 100 * STARTS_MIN, ..SpeedHints::default() };

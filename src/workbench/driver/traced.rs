@@ -322,7 +322,7 @@ impl Test<'_> {
         for (number, node) in self.tracer.nodes.iter().enumerate() {
             if node.as_ref().is_some_and(Node::is_looping) {
                 let busy = world.waits_mut().busy.entry(number).or_default();
-                *busy = *busy + (until - self.now);
+                *busy += until - self.now;
             }
         }
     }

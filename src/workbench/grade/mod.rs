@@ -294,11 +294,14 @@ impl Task {
             return Excess::default();
         }
         let results = report.json();
-        let is_exceeded = |limit: &&Limit| {
-            let found = results.pointer(&limit.value).and_then(Value::as_f64);
-            found.zip(limit.max).is_some_and(|(found, max)| found > max)
-        };
-        let figures: Vec<_> = self.limits.iter().filter(is_exceeded).map(|limit| &*limit.value).collect();
+        let figures: Vec<_> = self
+            .limits
+            .iter()
+            .filter_map(|Limit { value, max, .. }| {
+                let found = results.pointer(value)?.as_f64()?;
+                (found > (*max)?).then_some((&**value, found))
+            })
+            .collect();
         Excess::of(report.world, &figures)
     }
 

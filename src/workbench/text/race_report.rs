@@ -10,6 +10,24 @@ const LINES_MAX: usize = 1_000;
 /// Parts of the paths of the standard libraries of C, C++ and Rust, and of the sanitizer.
 const LIBRARIES: [&str; 5] = ["/usr/include/", "libsanitizer/", "compiler-rt/", "/rustc/", "/rustlib/"];
 
+/// The standard packages of Go that access the data of their callers. Their folder varies.
+const GO_PACKAGES: [&str; 14] = [
+    "bufio",
+    "bytes",
+    "container",
+    "encoding",
+    "fmt",
+    "internal",
+    "maps",
+    "math",
+    "reflect",
+    "runtime",
+    "slices",
+    "sort",
+    "strings",
+    "sync",
+];
+
 /// The report that a node is writing, if there is one.
 #[derive(Default)]
 pub(crate) struct RaceReader {
@@ -97,7 +115,7 @@ impl Access {
         let mut parts = place.split(':');
         let (Some(path), Some(number)) = (parts.next(), parts.next()) else { return };
         if !is_of_library(path)
-            && !is_standard_go(function, path)
+            && !is_standard_go(function)
             && !LIBRARIES.iter().any(|part| path.contains(part))
         {
             self.place =
@@ -114,11 +132,8 @@ impl Access {
     }
 }
 
-/// Whether a frame is in Go's standard library, which has the package `encoding/json` in `src/encoding/json` of any folder.
-fn is_standard_go(function: &str, path: &str) -> bool {
-    let package = function.split('.').next().unwrap_or_default();
-    package != "main"
-        && (path.contains(&format!("/src/{package}/")) || path.contains("/src/internal/runtime/"))
+fn is_standard_go(function: &str) -> bool {
+    function.split_once(['.', '/']).is_some_and(|(package, _)| GO_PACKAGES.contains(&package))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Decides from the first operations of a test that the whole test would fail.
 
 use super::silence::has_timed_out;
+use crate::time::Duration;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Availability;
@@ -16,22 +17,36 @@ const CHECKED_MAX: usize = 2_000;
 /// Minimum refused requests of a kind that show a missing handler.
 const REFUSALS_MIN: usize = 10;
 
+/// The probes of a shortened test last beyond this time limit, so they find a node that only begins to respond late.
+const PROBED_MAX: Duration = Duration::from_secs(20);
+
 /// Whether more operations cannot make a test valid. Most errors show nothing, because one later success outweighs them.
 pub(crate) fn has_failed(world: &World) -> bool {
     let is_counted = |invocation: &&Invocation| {
         invocation.is_complete() && world.workload().counts(invocation.operation.f)
     };
     let ended: Vec<_> = world.history().iter().filter(is_counted).collect();
-    if !ended.is_empty() && ended.iter().all(|invocation| has_timed_out(invocation)) {
-        return true;
-    }
+
     let is_unavailable = world.settings().availability == Availability::Total
         && ended.iter().any(|invocation| invocation.answer().is_none());
+    if never_responds(world, &ended) && (is_unavailable || world.settings().time_limit <= PROBED_MAX) {
+        return true;
+    }
     world.history().len() >= OPERATIONS_MIN
         && (!world.breaches().is_empty()
             || is_unavailable
             || lacks_handler(world, &ended)
             || has_anomaly(world))
+}
+
+/// Whether each request has timed out. An operation such as the `assign` of `kafka` has no request.
+fn never_responds(world: &World, ended: &[&Invocation]) -> bool {
+    let rpcs = world.workload().rpcs();
+    let mut requests = ended
+        .iter()
+        .filter(|invocation| rpcs.iter().any(|rpc| rpc.request == invocation.operation.f))
+        .peekable();
+    requests.peek().is_some() && requests.all(|invocation| has_timed_out(invocation))
 }
 
 fn lacks_handler(world: &World, ended: &[&Invocation]) -> bool {

@@ -28,6 +28,7 @@ pub(crate) enum Gap {
     },
     /// The saved plan in this file has run without a verdict.
     UnknownPlan(String),
+    NoRaceDetector,
     ProgramOnPath {
         submission: String,
         program: String,
@@ -40,6 +41,7 @@ pub(crate) enum Gap {
     FewClients,
     LateFault,
     EmptyPlan,
+    ShortenedPlan,
     UnstartedOperation,
     NoSuccess,
     IdleFault {
@@ -58,7 +60,14 @@ impl Gap {
 
     /// Whether only the run of a plan shows the gap, and not its flags.
     pub(crate) const fn is_of_run(&self) -> bool {
-        matches!(self, Self::EmptyPlan | Self::UnstartedOperation | Self::NoSuccess | Self::IdleFault { .. })
+        matches!(
+            self,
+            Self::EmptyPlan
+                | Self::ShortenedPlan
+                | Self::UnstartedOperation
+                | Self::NoSuccess
+                | Self::IdleFault { .. }
+        )
     }
 }
 
@@ -75,6 +84,7 @@ impl fmt::Display for Gap {
             }
             Self::ChangedTask(flags) => write!(f, "the task is changed by {flags}"),
             Self::UnknownPlan(file) => write!(f, "the verdict of the saved plan {file} is unknown"),
+            Self::NoRaceDetector => f.write_str("a saved data race needs a build with `go build -race`"),
             Self::MissingSeeds => f.write_str("--seeds leaves out tests of the task"),
             Self::UncheckedConversation => f.write_str("a conversation checks no output"),
             Self::NoOperation => f.write_str("the test has no operation"),
@@ -82,6 +92,7 @@ impl fmt::Display for Gap {
             Self::LateFault => f.write_str("a fault is planned after the time limit"),
             Self::EmptyPlan => f.write_str("the nodes run, but the plan has no operation"),
             Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
+            Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {
                 let advice = if *is_from_search { "; search again" } else { "" };

@@ -29,22 +29,24 @@ pub(crate) struct Excess {
 }
 
 impl Excess {
-    /// `figures` are JSON pointers into `results.json`.
-    pub(crate) fn of(world: &World, figures: &[&str]) -> Self {
-        let quantile = figures.iter().find_map(|figure| figure.strip_prefix(LATENCY)?.parse::<f64>().ok());
-        let has_many_messages = figures.iter().any(|figure| figure.starts_with(MESSAGES));
-        if quantile.is_none() && !has_many_messages {
+    /// `figures` are JSON pointers into `results.json`, with their values.
+    pub(crate) fn of(world: &World, figures: &[(&str, f64)]) -> Self {
+        let latency = figures
+            .iter()
+            .find_map(|&(pointer, ms)| Some((pointer.strip_prefix(LATENCY)?.parse::<f64>().ok()?, ms)));
+        let has_many_messages = figures.iter().any(|(pointer, _)| pointer.starts_with(MESSAGES));
+        if latency.is_none() && !has_many_messages {
             return Self::default();
         }
 
         let spread = Spread::of(world);
-        let way = spread.as_ref().map(|spread| spread.way(quantile.unwrap_or(MEDIAN)));
+        let way = spread.as_ref().map(|spread| spread.way(latency.map_or(MEDIAN, |(quantile, _)| quantile)));
         let mut lines = Lines::default();
         if has_many_messages {
             lines.add(Kind::Cause, describe_messages(world, spread.as_ref()));
         }
-        if let Some((quantile, way)) = quantile.zip(way.as_ref()) {
-            lines.add(Kind::Cause, [describe_way(way, quantile)]);
+        if let Some(((quantile, measured_ms), way)) = latency.zip(way.as_ref()) {
+            lines.add(Kind::Cause, [describe_way(way, quantile, measured_ms)]);
             lines.add(Kind::Hop, way.hops.iter().map(describe_hop));
         }
         Self { lines, way }
@@ -64,7 +66,10 @@ fn describe_messages(world: &World, spread: Option<&Spread<'_>>) -> Option<Strin
         counts.push(("of other types".to_owned(), others));
     }
 
-    let types = list(counts.iter().map(|(name, count)| format!("{} {name}", thousands(*count))));
+    let types = match &counts[..] {
+        [(only, _)] => format!("all {only}"),
+        _ => list(counts.iter().map(|(name, count)| format!("{} {name}", thousands(*count)))),
+    };
     let first = if (total as u64) < world.journal().servers.sent { "first " } else { "" };
     let useless = spread.map(|spread| {
         format!("; {} % brought their receiver no new value", 100 * (total - spread.useful) / total)
@@ -76,11 +81,17 @@ fn describe_messages(world: &World, spread: Option<&Spread<'_>>) -> Option<Strin
     ))
 }
 
-fn describe_way(way: &Way, quantile: f64) -> String {
+fn describe_way(way: &Way, quantile: f64, measured_ms: f64) -> String {
     let Way { value, added, arrived, hops, .. } = way;
     let sort = if quantile > MEDIAN { "slow" } else { "typical" };
+    // Only a node that holds a value back, or a way outside the journal, makes reads lack it for longer.
+    let reads = if millis(*arrived - *added) < measured_ms {
+        format!("; this does not explain that reads lacked such a value for {measured_ms:.0} ms")
+    } else {
+        String::new()
+    };
     format!(
-        "the {sort} value {value} reached its last node after {:.0} ms and {}: it spent {:.0} ms in the network, and waited {:.0} ms in nodes",
+        "the {sort} value {value} reached its last node after {:.0} ms and {}: it spent {:.0} ms in the network, and waited {:.0} ms in nodes{reads}",
         millis(*arrived - *added),
         counted(hops.len(), "hop"),
         hops.iter().map(|hop| millis(hop.transit)).sum::<f64>(),

@@ -2,7 +2,6 @@
 
 use super::{EarlyEnd, World};
 use crate::time::Duration;
-use crate::workbench::environment::fault::Time;
 
 /// The times of the checks, from the first operation on. The last one follows the first timeouts of clients.
 const CHECKS: [Duration; 3] =
@@ -35,7 +34,9 @@ impl World {
 
     pub(super) fn describe_early_end(&self) -> Option<String> {
         let Some(EarlyEnd::Reached(whole)) = self.early_end else { return None };
-        let [part, whole] = [self.settings().time_limit, whole].map(Time);
-        Some(format!("the operations ended after {part} of {whole}, because the test had already failed"))
+        let [part, whole] = [self.settings().time_limit, whole].map(Duration::as_secs_f64);
+        Some(format!(
+            "the operations ended after {part:.3} s of {whole} s, because the test had already failed"
+        ))
     }
 }

@@ -28,9 +28,14 @@ impl<'a> Evidence<'a> {
     /// Returns `None` if the journal is incomplete, or if a node used a `src` other than its own.
     pub(super) fn new(world: &'a World, names: &'a Names) -> Option<Self> {
         let journal = world.journal();
-        let entries = journal.entries();
-        let is_complete = entries.len() as u64 == journal.clients.sent + journal.servers.sent;
-        if !is_complete || world.borrowed_names().count > 0 {
+        let is_complete = journal.entries().len() as u64 == journal.clients.sent + journal.servers.sent;
+        is_complete.then(|| Self::of_first_part(world, names))?
+    }
+
+    /// Like [`new`](Self::new), but the journal can lack the later messages. Only a rule that needs none of them may use it.
+    pub(super) fn of_first_part(world: &'a World, names: &'a Names) -> Option<Self> {
+        let entries = world.journal().entries();
+        if world.borrowed_names().count > 0 {
             return None;
         }
 

@@ -69,7 +69,9 @@ pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<
 /// operation, if they are irregular.
 pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
     let Symptoms { unresponsive, questions, shown } = symptoms;
-    let Some(evidence) = &Evidence::new(world, names) else { return Vec::new() };
+    let Some(evidence) = &Evidence::new(world, names) else {
+        return with_example_first(in_full_journal(world, questions, names), shown);
+    };
 
     let mut causes = Vec::new();
     for &(node, since) in unresponsive.iter().take(UNRESPONSIVE_MAX) {
@@ -91,7 +93,20 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
         causes.extend(cause);
     }
 
-    // A summary prints the first cause below that example.
+    with_example_first(causes, shown)
+}
+
+/// Returns the causes that the first part of a journal can show. The exercises of `kafka` fill the journal.
+fn in_full_journal(world: &World, questions: &[Question], names: &Names) -> Vec<Why> {
+    if world.workload().name() != "kafka" {
+        return Vec::new();
+    }
+    let Some(evidence) = &Evidence::of_first_part(world, names) else { return Vec::new() };
+    questions.iter().filter_map(|question| offsets::why(evidence, question)).collect()
+}
+
+/// Orders the causes, because a summary prints the first one below the example that it has `shown`.
+fn with_example_first(mut causes: Vec<Why>, shown: &[usize]) -> Vec<Why> {
     if let Some(index) = causes.iter().position(|why| is_about(why, shown)) {
         causes[..=index].rotate_right(1);
     }
@@ -119,13 +134,13 @@ fn is_about(why: &Why, shown: &[usize]) -> bool {
 fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed)
-            .or_else(|| offsets::unwritten(evidence, missed))
+            .or_else(|| offsets::why(evidence, question))
             .or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
             .or_else(|| doubled::rounded(evidence, *first, *again, what))
             .or_else(|| erased::of_sends(evidence, [*first, *again]))
-            .or_else(|| offsets::ignored_cas(evidence, [*first, *again])),
+            .or_else(|| offsets::why(evidence, question)),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {

@@ -10,7 +10,7 @@ use super::reason::{AWAIT_SUCCESS, Why};
 use super::service::{Effect, Exchange};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
-use crate::workbench::checker::question::Missed;
+use crate::workbench::checker::question::{Missed, Question};
 
 const END_POLL: &str = "end a poll at the first offset whose message is not stored yet";
 
@@ -47,8 +47,16 @@ impl<'a> Sent<'a> {
     }
 }
 
+pub(super) fn why(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
+    match *question {
+        Question::Missed(ref missed) => unwritten(evidence, missed),
+        Question::GivenTwice { first, again, .. } => ignored_cas(evidence, [first, again]),
+        _ => None,
+    }
+}
+
 /// Explains a skipped message that the service did not have when the poll's node read its key.
-pub(super) fn unwritten(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
+fn unwritten(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     let send = Sent::of(evidence.request(missed.write)?.0)?;
     let (poll, _) = evidence.request(missed.read)?;
     let Sent { log, offset, .. } = &send;
@@ -84,8 +92,8 @@ pub(super) fn unwritten(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why>
     )
 }
 
-/// Explains two sends with one offset, of which only one had a successful `cas`.
-pub(super) fn ignored_cas(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<Why> {
+/// Explains two sends with one offset, of which one had no successful `cas`.
+fn ignored_cas(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<Why> {
     let [one, other] = sends.map(|index| Sent::of(evidence.request(index)?.0));
     let (one, other) = (one?, other?);
     let (send, refused) =
@@ -101,7 +109,7 @@ pub(super) fn ignored_cas(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<
     Some(Why::new(sentence, &[refused.request, refused.response], &sends).with_remedy(AWAIT_SUCCESS))
 }
 
-/// Returns the refused `cas` for the offset of a send, unless a retry can have succeeded.
+/// Returns the refused `cas` for the offset of a send, unless another `cas` of that send can have succeeded.
 fn refusal<'a>(evidence: &'a Evidence<'a>, send: &Sent<'_>) -> Option<&'a Exchange<'a>> {
     // A commit can store the same number.
     let is_commit = |cas: &Exchange<'_>| {
@@ -119,13 +127,13 @@ fn refusal<'a>(evidence: &'a Evidence<'a>, send: &Sent<'_>) -> Option<&'a Exchan
     let changes = evidence.exchanges().iter().filter(|change| {
         change.is_change() && change.request.src == node && change.place() == refused.place()
     });
-    let may_have_retried =
-        changes.clone().any(|change| change.request.id > refused.response.id && is_during(change, send.call));
+    let may_have_succeeded = changes.clone().any(|change| is_during(change, send.call));
 
-    // That change can belong to another send. A node that retries has a change for each send.
+    // That change can belong to another send. A node that retries has a change for each send, unless it forwards some.
     let calls = evidence.calls(Instant::START, Instant::END).iter().filter(|call| call.request.dest == node);
     let sends = calls.filter_map(Sent::of).filter(|other| other.log == send.log);
-    (!may_have_retried || changes.count() < sends.count()).then_some(refused)
+    let lacks_changes = !evidence.world.has_messages_between_nodes() && changes.count() < sends.count();
+    (!may_have_succeeded || lacks_changes).then_some(refused)
 }
 
 /// The requests of other clients that were open at the node of a request during that request.
