@@ -95,13 +95,15 @@ class Kv:
 
     def add(self, key, delta):
         """Adds to a number, and returns its old value."""
+        first = None
         while True:
             old = yield from self.read(key, 0)
+            first = old if first is None else first
             if mistake == "no-cas":
                 yield from self.write(key, old + delta)
                 return old
             if (yield from self.cas(key, old, old + delta)) or mistake == "ignores-failed-cas":
-                return old
+                return first if mistake == "returns-the-first-attempt" else old
 
 
 node = Node()

@@ -51,7 +51,8 @@ class LinKv:
         for key, start in body["offsets"].items():
             for offset in range(start, (yield from self.kv.read(f"next {key}", 0))):
                 if (message := (yield from self.kv.read(f"message {key} {offset}"))) is not None:
-                    msgs[key].append([offset, message])
+                    if mistake != "drops-an-offset" or (node.id, offset) != ("n0", 3):
+                        msgs[key].append([offset, message])
                 elif mistake != "skips-reserved-offsets":
                     break
         return {"msgs": msgs}

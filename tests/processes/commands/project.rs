@@ -176,7 +176,7 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
 }
 
 #[test]
-fn a_subfolder_uses_the_project_and_its_store_unless_a_program_is_named() {
+fn a_subfolder_uses_the_project_and_with_another_program_only_its_store() {
     let root = project([PROGRAM, SHORT_TEST].concat());
     let inner = root.join("src/inner");
     fs::create_dir_all(&inner).unwrap();
@@ -195,7 +195,8 @@ fn a_subfolder_uses_the_project_and_its_store_unless_a_program_is_named() {
     for flags in ["--bin ../../node", "--no-project"] {
         let output =
             run_in(&inner, &format!("test -w echo --node-count 1 --time-limit 0.1 --rate 200 {flags}"), 0);
-        assert!(output.starts_with("testing ") && inner.join("store/latest").exists(), "{output}");
+        assert!(output.starts_with("testing "), "{output}");
+        assert_eq!(inner.join("store/latest").exists(), flags == "--no-project");
     }
     assert_eq!(builds(&root), 2);
 }

@@ -713,9 +713,12 @@ fn results_say_whether_the_task_has_passed() {
 #[test]
 fn a_search_names_the_flags_that_change_its_task() {
     let root = folder("changes");
-    assert!(!run_in(&root, "explore --task 3b --nemesis none --seeds 1", 0).contains("not verified"));
+    assert!(!run_in(&root, "explore --task 3b --nemesis none --seeds 1", 0).contains("is changed"));
     for flag in ["--time-limit 20", "--rate 5"] {
-        assert_has(&run_in(&root, &format!("explore --task 3b {flag} --seeds 1"), 0), "not verified");
+        assert_has(
+            &run_in(&root, &format!("explore --task 3b {flag} --seeds 1"), 0),
+            "not verified: the task is changed",
+        );
     }
 }
 
@@ -889,6 +892,6 @@ fn all_plans_of_a_folder_run_also_after_a_failure() {
     fs::remove_file(root.join("saved/c.json")).unwrap();
     assert_has(&run_in(&root, test, 1), "1 of 2 plans passed\n  not valid: saved/a.json\n");
     let junit = fs::read_to_string(root.join("j.xml")).unwrap();
-    assert_has(&junit, r#"tests="2" skipped="0" failures="1""#);
+    assert_has(&junit, r#"tests="2" skipped="1" failures="1""#);
     assert!(junit.find(r#"name="a.json""#).unwrap() < junit.find(r#"name="b.json""#).unwrap());
 }

@@ -26,4 +26,5 @@ mod states;
 mod summary;
 pub mod system_faults;
 mod tcp;
+mod usual_mistakes;
 mod virtual_time;

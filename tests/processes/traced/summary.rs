@@ -449,10 +449,12 @@ def handle(message, body):
 }
 
 #[test]
-fn a_task_prints_its_hint_only_for_a_missed_limit() {
+fn a_task_prints_its_hint_only_for_a_missed_limit_without_an_explanation() {
     let Some(project) = Project::new("hint", REFUSING) else { return };
     assert!(!project.test_node("--task 1", 1).contains("hint: "));
-    assert!(project.test("--sim --task 3d --latency 900 --time-limit 3", 1).contains("\nhint: "));
+    let explained = project.test("--sim --task 3d --latency 900 --time-limit 3", 1);
+    assert!(explained.contains("why: the typical value") && !explained.contains("hint: "), "{explained}");
+    assert!(project.test("--sim --task 3d --rate 0", 1).contains("\nhint: "));
 }
 
 #[test]

@@ -30,8 +30,8 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap())
 }
 
-/// Runs `messenger` on a terminal. Returns the exit status and the output, without lines of progress.
-fn run_on_terminal(arguments: &str, folder: &Path) -> (Option<i32>, String) {
+/// Runs `messenger` on a terminal. Returns the exit status and all that it has written.
+fn record_terminal(arguments: &str, folder: &Path) -> (Option<i32>, String) {
     let (mut controller, terminal) = open_terminal();
     tcsetwinsize(&terminal, Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
     let mut command = messenger(&arguments.split_whitespace().collect::<Vec<_>>());
@@ -44,9 +44,14 @@ fn run_on_terminal(arguments: &str, folder: &Path) -> (Option<i32>, String) {
     // The read ends with EIO when the program has closed the terminal.
     let mut output = Vec::new();
     let _ = controller.read_to_end(&mut output);
-    let output = String::from_utf8(output).unwrap();
+    (child.wait().unwrap().code(), String::from_utf8(output).unwrap())
+}
+
+/// Like `record_terminal`, without lines of progress.
+fn run_on_terminal(arguments: &str, folder: &Path) -> (Option<i32>, String) {
+    let (status, output) = record_terminal(arguments, folder);
     let lines = output.lines().map(|line| without_escapes(line.rsplit('\r').next().unwrap()));
-    (child.wait().unwrap().code(), lines.collect::<Vec<_>>().join("\n"))
+    (status, lines.collect::<Vec<_>>().join("\n"))
 }
 
 fn without_escapes(line: &str) -> String {
@@ -149,6 +154,12 @@ impl Reader {
         assert_eq!(status, Some(i32::from(shown.contains("INVALID"))), "{command}:\n{output}");
         self.commands += 1;
     }
+}
+
+#[test]
+fn the_progress_names_the_test_and_its_check() {
+    let (_, output) = record_terminal("test --task 1 --sim", &folder("progress"));
+    assert!(output.contains("test 2 of 3: checking "), "{output}");
 }
 
 #[test]
