@@ -1,6 +1,7 @@
 //! Shows the progress of a test.
 
 use std::fmt;
+use std::ops::Range;
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
@@ -15,7 +16,7 @@ use crate::workbench::world::World;
 /// Minimum time between two updates of the bar in one phase, because each update costs time.
 const UPDATE_INTERVAL_MS: u64 = 100;
 
-/// Real time before the bar appears. The bar of a shorter test would only flicker.
+/// Real time before the bar shows the steps of a test. Those of a shorter test would only flicker.
 const DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A progress bar, which is drawn only if stderr is a terminal. It is cleared on drop.
@@ -23,26 +24,29 @@ pub(super) struct Progress {
     bar: ProgressBar,
     is_recovering: bool,
     failures: Failures,
-    /// Real time before the bar appears.
-    delay: std::time::Duration,
+    /// The part of the bar that belongs to this test, in milliseconds of all tests.
+    part: Range<u64>,
+    shown_ms: u64,
 }
 
 impl Progress {
-    /// Creates the bar of one of `count` tests. Several short tests add up, so their bars appear at once.
+    /// Creates the bar for one of `count` tests, which fill it once. Short tests add up, so each later one is shown at once.
     pub(super) fn new(time_limit: Duration, number: u64, count: u64) -> Self {
         let style =
             ProgressStyle::with_template("{bar:15} {prefix}{wide_msg}").expect("the template is well formed");
-        let mut bar = ProgressBar::new(time_limit.as_millis())
+        let [start, end, length] =
+            [number - 1, number, count].map(|tests| time_limit.as_millis().saturating_mul(tests));
+        let prefix = if count > 1 { format!("test {number} of {count}: ") } else { String::new() };
+        let bar = ProgressBar::new(length)
             .with_style(style)
             .with_finish(ProgressFinish::AndClear)
-            .with_message("starting the nodes");
-        let mut delay = DELAY;
-        if count > 1 {
-            bar = bar.with_prefix(format!("test {number} of {count}: "));
+            .with_position(start)
+            .with_prefix(prefix)
+            .with_message(if number > 1 { "running" } else { "starting the nodes" });
+        if number > 1 {
             bar.tick();
-            delay = std::time::Duration::ZERO;
         }
-        Self { bar, is_recovering: false, failures: Failures::default(), delay }
+        Self { bar, is_recovering: false, failures: Failures::default(), part: start..end, shown_ms: 0 }
     }
 
     /// Runs the check of a test.
@@ -50,7 +54,7 @@ impl Progress {
         let message = format!("checking {}", counted(world.history().len(), "operation"));
         // Unlike `set_message`, this does not draw the bar.
         self.bar = self.bar.clone().with_message(message);
-        if self.bar.elapsed() >= self.delay {
+        if self.bar.elapsed() >= DELAY {
             self.bar.force_draw();
         }
         self.with_lines(|_| check())
@@ -67,14 +71,15 @@ impl Progress {
 
     pub(super) fn update(&mut self, world: &World, now: Instant) {
         let elapsed_ms = (now - world.started()).as_millis();
-        let is_due = elapsed_ms >= self.bar.position() + UPDATE_INTERVAL_MS;
-        if (!is_due && self.is_recovering == world.is_recovering()) || self.bar.elapsed() < self.delay {
+        let is_due = elapsed_ms >= self.shown_ms + UPDATE_INTERVAL_MS;
+        if (!is_due && self.is_recovering == world.is_recovering()) || self.bar.elapsed() < DELAY {
             return;
         }
         self.is_recovering = world.is_recovering();
 
         let phase = if self.is_recovering { ", waiting for recovery" } else { "" };
-        self.bar.set_position(elapsed_ms);
+        self.shown_ms = elapsed_ms;
+        self.bar.set_position(self.part.end.min(self.part.start + elapsed_ms));
         let operations = counted(world.history().len(), "operation");
         self.failures.update(world.history());
         self.bar.set_message(format!("{} s, {operations}{}{phase}", elapsed_ms / 1000, self.failures));

@@ -157,9 +157,9 @@ impl Reader {
 }
 
 #[test]
-fn the_progress_names_the_test_and_its_check() {
+fn the_progress_names_the_test_of_a_task() {
     let (_, output) = record_terminal("test --task 1 --sim", &folder("progress"));
-    assert!(output.contains("test 2 of 3: checking "), "{output}");
+    assert!(output.contains("test 2 of 3: "), "{output}");
 }
 
 #[test]
