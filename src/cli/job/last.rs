@@ -47,6 +47,9 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     }
     origin::check(None, Some(&origin), &job.program, line)?;
     job.check()?;
+    if let Some(gap) = origin.finding().and_then(|finding| job.program.gap_of_finding(finding)) {
+        line.add_gap(gap);
+    }
 
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
@@ -107,7 +110,9 @@ fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flag
 
     for _ in 0..REPORTS_MAX {
         let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
-        let Some(cut) = origin.filter(|origin| origin.is_cut() && !origin.outcome.flags.is_empty()) else {
+        let Some(cut) = origin
+            .filter(|origin| (origin.is_cut() || origin.is_shortened()) && !origin.outcome.flags.is_empty())
+        else {
             break;
         };
         let (whole, task) = (cut.flags(line)?, flags.only(&TASK_FLAGS));

@@ -108,6 +108,10 @@ impl Origin {
         (has_ended_early && !self.is_small_test) || finding.as_deref() == Some(CUT_PLAN)
     }
 
+    pub(in crate::cli) const fn is_shortened(&self) -> bool {
+        self.outcome.is_shortened
+    }
+
     pub(in crate::cli) const fn is_reduced(&self) -> bool {
         self.outcome.reduced
     }

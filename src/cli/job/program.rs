@@ -166,10 +166,14 @@ impl<'a> Program<'a> {
         is_go.then(|| memmem::find(&file, b"WARNING: DATA RACE").is_some())
     }
 
-    /// Returns the gap of a saved data race that this program cannot report. A search names each file by its finding.
+    /// Returns the gap of a repeated data race that this program cannot report.
+    pub(super) fn gap_of_finding(&self, finding: &str) -> Option<Gap> {
+        (finding.contains("data-race") && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
+    }
+
+    /// The same for a saved plan, which has its finding in its name.
     pub(in crate::cli) fn gap_of_saved(&self, plan: &Path) -> Option<Gap> {
-        let is_race = plan.file_name()?.to_string_lossy().contains("-data-race-");
-        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
+        self.gap_of_finding(plan.file_name()?.to_str()?)
     }
 
     /// Returns what an outcome records of these nodes.

@@ -173,14 +173,20 @@ fn flag_after_hyphens(typed: &[OsString]) -> Option<String> {
 
 /// Notes a missing folder of `--regressions`. A project lacks its default folder until the first failure.
 pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) -> io::Result<()> {
-    // The usual name is no mistake, so `--strict` accepts it.
-    let is_typed = !values_of("--regressions", &line.typed).is_empty();
-    let is_default = folder.ends_with(REGRESSIONS) && (!is_typed || line.flags.has("--strict"));
-    if !is_default && !folder.exists() {
-        let folder = quoted(folder.as_os_str());
-        line.warn([format!("--regressions {folder}: there is no such folder yet, so no saved plan runs; if its name is right, create it")])?;
+    let is_default = folder.ends_with(REGRESSIONS) && values_of("--regressions", &line.typed).is_empty();
+    if is_default || folder.exists() {
+        return Ok(());
     }
-    Ok(())
+    let note = format!(
+        "--regressions {}: there is no such folder yet, so no saved plan runs; if its name is right, create it",
+        quoted(folder.as_os_str())
+    );
+    // The usual name is no mistake, so `--strict` accepts it.
+    if folder == Path::new(REGRESSIONS) && line.flags.has("--strict") {
+        print_note(&note);
+        return Ok(());
+    }
+    line.warn([note])
 }
 
 /// Refuses a plan that follows the value of `--plan`, as after a shell has expanded `--plan saved/*.json`.

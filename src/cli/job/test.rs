@@ -120,6 +120,7 @@ impl<'a> Job<'a> {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
         gaps.extend(self.flags.value("--plan").and_then(|plan| self.program.gap_of_saved(Path::new(plan))));
+        gaps.extend(self.origin.as_ref().and_then(|origin| self.program.gap_of_finding(origin.finding()?)));
         gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.as_deref()));
         gaps
     }
@@ -130,7 +131,7 @@ impl<'a> Job<'a> {
         if let Some(operations) = &self.plan.operations {
             gaps.extend(purpose::gap_of_plan(world, operations.len()));
         }
-        if self.origin.as_ref().is_some_and(|origin| origin.outcome.is_shortened) {
+        if self.origin.as_ref().is_some_and(Origin::is_shortened) {
             gaps.add(Gap::ShortenedPlan);
         }
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);

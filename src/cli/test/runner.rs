@@ -165,6 +165,7 @@ impl<'a> Runner<'a> {
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
         outcome.is_repetition = self.args.last;
+        outcome.is_shortened |= job.origin.as_ref().is_some_and(Origin::is_shortened);
         if let Some(exercise) = job.task.as_ref().filter(|_| outcome.verdict == Status::Valid) {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }

@@ -157,6 +157,13 @@ fn each_gap_is_in_each_output_of_each_command() {
     }
     let search = format!("explore --seeds 1 {ECHO} --nemesis none --regressions saved {BIN}");
     assert_gap(root, &search, "--regressions saved skips idle.json");
+    write(root, "wrong.py", NODE.replace("time.sleep(0.1)", "body['echo'] = 1"));
+    run_in(
+        root,
+        &format!("test --task 1 --rate 600 --store early --sim --bin {} wrong.py", interpreter().unwrap()),
+        1,
+    );
+    assert_gap(root, &format!("test --plan early/latest {BIN}"), "the plan has only the start");
     let search = format!("explore --seeds 1 --task 1 --isolate --regressions single {BIN}");
     write(root, "single/a.json", r#"{"workload": "echo", "nodes": 1}"#);
     assert_gap(root, &search, "--regressions single skips a.json");
@@ -215,7 +222,12 @@ fn strict_is_a_key_and_hides_no_failure() {
 fn strict_refuses_a_slip_before_any_test() {
     let root = &numbered_folder();
     write_suite(root, "test = '-w echo --nodes 3'");
-    for command in ["test -w echo --nodes 3", "explore -w echo -w kafka", "grade suite.toml"] {
+    for command in [
+        "test -w echo --nodes 3",
+        "explore -w echo -w kafka",
+        "explore --regressions typo/regressions",
+        "grade suite.toml",
+    ] {
         let output = run_in(root, &format!("{command} --strict --junit j.xml"), 254);
         assert!(output.contains("--strict refuses a probable mistake: "), "{output}");
         assert!(fs::read_to_string(root.join("j.xml")).unwrap().contains("<error "));

@@ -75,7 +75,8 @@ fn a_missing_lock_fails_its_task_and_its_search() {
         &["reduced in", "data race"],
     );
     for program in ["checked", "plain"] {
-        for command in ["test --plan saved", "explore --task 3b --seeds 1 --regressions saved"] {
+        for command in ["test --plan saved", "test --last", "explore --task 3b --seeds 1 --regressions saved"]
+        {
             let output = run_in(root, &format!("{command} --sim --bin ./{program} -- none"), 0);
             assert_eq!(output.contains("not verified: a saved data race"), program == "plain", "{output}");
         }
@@ -116,6 +117,7 @@ fn after_an_early_end_last_runs_the_whole_test_and_the_plan_has_a_gap() {
     with_statement(root, "reply.update(echo=1)");
     let output = run_in(root, "test --task 1 --rate 600 --time-limit 1 --sim --bin ./node.py", 1);
     assert_has(&output, &["because the test had already failed"]);
+    run_in(root, "test --plan store/latest --sim --bin ./node.py", 1);
 
     with_statement(root, "pass");
     let output = run_in(root, "test --plan store/latest --strict --sim --bin ./node.py", 2);
