@@ -94,14 +94,17 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
-        result_files::create(flags)?;
+        // Scripts know these statuses for a file that cannot be created: 254 of a grade, and 255 of other commands.
+        let is_grade = self.typed.first().is_some_and(|subcommand| subcommand == "grade");
+        let error_kind = if is_grade { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
+        result_files::create(flags, error_kind)?;
         self.warn(project.warnings.iter().cloned())?;
         if project.skips_build {
             self.add_gap(Gap::SkippedBuild);
         }
         project.prepare(flags)?;
         // A build such as `make clean all` can have removed the folders.
-        result_files::create(flags)
+        result_files::create(flags, error_kind)
     }
 
     /// Prints probable mistakes in the flags, and keeps them for the file of `--junit`.

@@ -85,8 +85,9 @@ fn the_folders_of_result_files_are_created_before_the_work() {
     .iter()
     .enumerate()
     {
+        let status = if command.starts_with("grade") { 254 } else { 255 };
         assert!(
-            run_in(root, &format!("{command} file/results --sim --store {number}"), 254)
+            run_in(root, &format!("{command} file/results --sim --store {number}"), status)
                 .contains("its folder")
         );
         assert!(!root.join(number.to_string()).exists());

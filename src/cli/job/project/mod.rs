@@ -168,7 +168,7 @@ fn namesake(entries: &[Entry], typed_in: &Path, folder: &Path) -> Option<String>
 
 /// Whether a project file would change a command with these flags in this folder.
 ///
-/// In a subfolder, a command with its own program gets only the store, which matters if the user `has_ignored` the file.
+/// In a subfolder, a command with its own program gets only `store` and `strict`, which matter if the user `has_ignored` the file.
 pub(super) fn could_apply(folder: &Path, flags: &Flags, has_ignored: bool) -> bool {
     place::has_file(folder) || ((has_ignored || !selects_program(flags)) && place::above(folder).is_some())
 }
