@@ -94,7 +94,7 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
-        // Scripts know these statuses for a file that cannot be created: 254 of a grade, and 255 of other commands.
+        // The released status for a folder that cannot be created is 254 in `grade`, and 255 elsewhere.
         let is_grade = self.typed.first().is_some_and(|subcommand| subcommand == "grade");
         let error_kind = if is_grade { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
         result_files::create(flags, error_kind)?;

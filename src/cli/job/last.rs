@@ -47,7 +47,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     }
     origin::check(None, Some(&origin), &job.program, line)?;
     job.check()?;
-    if let Some(gap) = origin.finding().and_then(|finding| job.program.gap_of_finding(finding)) {
+    if let Some(gap) = job.program.gap_of_report(&origin.outcome) {
         line.add_gap(gap);
     }
 

@@ -167,13 +167,17 @@ impl<'a> Program<'a> {
     }
 
     /// Returns the gap of a repeated data race that this program cannot report.
-    pub(super) fn gap_of_finding(&self, finding: &str) -> Option<Gap> {
-        (finding.contains("data-race") && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
+    pub(super) fn gap_of_report(&self, report: &outcome::Outcome) -> Option<Gap> {
+        // A repetition that passed has no finding, only the gap.
+        let is_race = report.finding.as_ref().is_some_and(|finding| finding.contains("data-race"))
+            || report.gaps.contains(&Gap::NoRaceDetector);
+        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
     }
 
-    /// The same for a saved plan, which has its finding in its name.
+    /// Returns the gap of a saved data race that this program cannot report. A plan's name has its finding.
     pub(in crate::cli) fn gap_of_saved(&self, plan: &Path) -> Option<Gap> {
-        self.gap_of_finding(plan.file_name()?.to_str()?)
+        let is_race = plan.file_name()?.to_string_lossy().contains("data-race");
+        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
     }
 
     /// Returns what an outcome records of these nodes.

@@ -120,7 +120,7 @@ impl<'a> Job<'a> {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
         gaps.extend(self.flags.value("--plan").and_then(|plan| self.program.gap_of_saved(Path::new(plan))));
-        gaps.extend(self.origin.as_ref().and_then(|origin| self.program.gap_of_finding(origin.finding()?)));
+        gaps.extend(self.origin.as_ref().and_then(|origin| self.program.gap_of_report(&origin.outcome)));
         gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.as_deref()));
         gaps
     }

@@ -83,6 +83,13 @@ fn a_missing_lock_fails_its_task_and_its_search() {
         let output = run_in(root, &format!("explore --task 3b --seeds 1 --bin ./{program} -- none"), 0);
         assert_eq!(output.contains("not tried: data races"), program == "plain", "{output}");
     }
+
+    run_in(root, "explore --task 3b --jobs 1 --bin ./checked -- read", 1);
+    // The second run repeats the report of the first, which has no finding.
+    for _ in 0..2 {
+        let output = run_in(root, "test --plan store/latest --strict --sim --bin ./plain -- none", 2);
+        assert_has(&output, &["not verified: a saved data race"]);
+    }
 }
 
 #[test]
