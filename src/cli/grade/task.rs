@@ -211,11 +211,13 @@ impl Attempt<'_> {
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
+        let refusal = outcome.gaps.iter().find(|gap| gap.is_wrong_refusal());
+        graded.gaps.extend(refusal.map(|gap| gap.in_seed(seed, None)));
         if graded.seeds.len() == 1 {
             graded.gaps.extend(outcome.gaps.clone());
         }
-        // A fault that has an effect in one test has been tested.
-        graded.gaps.retain(|gap| outcome.gaps.contains(gap));
+        // A fault that has an effect in one test has been tested. A wrong refusal in one test is enough.
+        graded.gaps.retain(|gap| gap.is_wrong_refusal() || outcome.gaps.contains(gap));
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

@@ -170,7 +170,7 @@ impl<'a> Runner<'a> {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
         if outcome.is_passed() {
-            outcome.gaps = job.gaps(self.line);
+            outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
             if job.is_intended_task() {
@@ -179,6 +179,8 @@ impl<'a> Runner<'a> {
             if job.is_from_search() {
                 outcome.lines.hide_choices_of_plan(&results);
             }
+        } else {
+            outcome.gaps = Gaps::default();
         }
 
         let written = recorded.and(report.write_in_store(&folder, &outcome));
@@ -230,12 +232,14 @@ impl<'a> Runner<'a> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = gaps.map(Gap::line).collect();
+        // Maelstrom passes a test with a wrong refusal, so a script gets the same line.
+        let is_weak_plan = |gap: &Gap| gap.is_of_run() && !gap.is_wrong_refusal();
         // A task can require more than a valid test, and has its own last line.
         if job.task.is_none()
             && !outcome
                 .gaps
                 .iter()
-                .any(|gap| gap.is_of_run() || self.args.output.strict || self.screen().is_some())
+                .any(|gap| is_weak_plan(gap) || self.args.output.strict || self.screen().is_some())
         {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }

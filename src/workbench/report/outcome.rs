@@ -169,9 +169,14 @@ impl Outcome {
             Verdict::Invalid => Status::Invalid,
             Verdict::Unknown => Status::Unknown,
         };
+        let mut gaps = Gaps::default();
+        if verdict == Status::Valid {
+            gaps.extend(results.wrong_refusal.clone());
+        }
 
         Self {
             version: Some(VERSION),
+            gaps,
             verdict,
             cut_short: cut_short.map(str::to_owned),
             workload: Checked {

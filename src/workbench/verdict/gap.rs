@@ -6,10 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::{Invocation, Names};
+use crate::workbench::workload::properties::Form;
+use crate::workbench::workload::{Workload, lin_kv};
 use crate::workbench::world::plan::PlannedOperation;
 
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
+
+/// The first words of [`Gap::WrongRefusal`], which identify it in a file.
+const WRONG_REFUSAL: &str = "wrong refusal: ";
 
 /// Maximum operations of a short plan.
 pub(super) const SHORT_PLAN_MAX: usize = 20;
@@ -48,11 +54,37 @@ pub(crate) enum Gap {
         fault: Fault,
         is_from_search: bool,
     },
+    /// The description of an error response that contradicts the other results.
+    WrongRefusal(String),
     /// The sentence of a gap that another process has found.
     Recorded(String),
 }
 
 impl Gap {
+    /// Returns the gap that the error responses of a valid history show.
+    pub(super) fn of_refusals(
+        history: &[Invocation],
+        workload: &dyn Workload,
+        settings: &Settings,
+        names: &Names,
+    ) -> Option<Self> {
+        if !matches!(workload.properties().form, Form::Registers) {
+            return None;
+        }
+        lin_kv::wrong_refusal(history, settings, names).map(Self::WrongRefusal)
+    }
+
+    /// Adds the seed and the report to a wrong refusal, for an output that covers several tests.
+    pub(crate) fn in_seed(&self, seed: u64, report: Option<&str>) -> Self {
+        let Self::WrongRefusal(description) = self else { return self.clone() };
+        let report = report.map(|page| format!("; report: {page}")).unwrap_or_default();
+        Self::WrongRefusal(format!("in seed {seed}, {description}{report}"))
+    }
+
+    pub(crate) const fn is_wrong_refusal(&self) -> bool {
+        matches!(self, Self::WrongRefusal(_))
+    }
+
     /// Returns the sentence with its label.
     pub(crate) fn line(&self) -> String {
         format!("{NOT_VERIFIED}: {self}")
@@ -67,6 +99,7 @@ impl Gap {
                 | Self::UnstartedOperation
                 | Self::NoSuccess
                 | Self::IdleFault { .. }
+                | Self::WrongRefusal(_)
         )
     }
 }
@@ -98,6 +131,7 @@ impl fmt::Display for Gap {
                 let advice = if *is_from_search { "; search again" } else { "" };
                 write!(f, "the fault `{}` had no effect{advice}", fault.name())
             }
+            Self::WrongRefusal(description) => write!(f, "{WRONG_REFUSAL}{description}"),
             Self::Recorded(sentence) => f.write_str(sentence),
         }
     }
@@ -105,7 +139,10 @@ impl fmt::Display for Gap {
 
 impl From<String> for Gap {
     fn from(sentence: String) -> Self {
-        Self::Recorded(sentence)
+        match sentence.strip_prefix(WRONG_REFUSAL) {
+            Some(description) => Self::WrongRefusal(description.to_owned()),
+            None => Self::Recorded(sentence),
+        }
     }
 }
 
@@ -115,7 +152,7 @@ impl From<Gap> for String {
     }
 }
 
-/// Distinct gaps, in the order in which they were found.
+/// Distinct gaps, in the order in which they were found. The first wrong refusal stands for all.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Gaps(Vec<Gap>);
 
@@ -139,7 +176,8 @@ impl Gaps {
     }
 
     pub(crate) fn add(&mut self, gap: Gap) {
-        if !self.contains(&gap) {
+        let is_further_refusal = gap.is_wrong_refusal() && self.iter().any(Gap::is_wrong_refusal);
+        if !is_further_refusal && !self.contains(&gap) {
             self.0.push(gap);
         }
     }

@@ -37,6 +37,7 @@ use std::sync::Arc;
 
 use self::errors::ErrorLine;
 pub(crate) use self::evidence::unobserved_effect;
+use self::gap::Gap;
 use self::limits::Excess;
 use self::logged::Logged;
 use self::reason::Purpose;
@@ -131,6 +132,8 @@ pub struct Results {
     /// Why a valid test is above the limits of its task. Only a command sets it.
     pub(crate) excess: Excess,
     pub(crate) names: Arc<Names>,
+    /// The gap of an error response that contradicts a valid history.
+    pub(crate) wrong_refusal: Option<Gap>,
     is_test: bool,
     /// The workload's name.
     workload: &'static str,
@@ -171,6 +174,7 @@ pub struct Judgement {
     pub workload: &'static str,
     settings: Settings,
     names: Arc<Names>,
+    wrong_refusal: Option<Gap>,
 }
 
 impl Judgement {
@@ -236,13 +240,25 @@ impl Judgement {
                 notes.extend(evidence::kinds_without_success(history, workload));
             }
         }
-        if verdict == Verdict::Valid {
+        let wrong_refusal = if verdict == Verdict::Valid {
             notes.extend(evidence::never_observed(history));
-        }
+            Gap::of_refusals(history, workload, settings, &names)
+        } else {
+            None
+        };
         notes.extend(workload.notes(history));
 
         let stats = count_operations(history, workload, settings, faults);
-        Self { verdict, finding, stats, notes, workload: workload.name(), settings: settings.clone(), names }
+        Self {
+            verdict,
+            finding,
+            stats,
+            notes,
+            workload: workload.name(),
+            settings: settings.clone(),
+            names,
+            wrong_refusal,
+        }
     }
 
     /// Checks the history again if the explanations lack the names of its file.
@@ -251,12 +267,18 @@ impl Judgement {
             return self;
         }
         let names = Arc::new(names.clone());
-        Self { finding: workload.check_with_names(history, &self.settings, &names), names, ..self }
+        let finding = workload.check_with_names(history, &self.settings, &names);
+        let wrong_refusal =
+            self.wrong_refusal.and_then(|_| Gap::of_refusals(history, workload, &self.settings, &names));
+        Self { finding, names, wrong_refusal, ..self }
     }
 
     /// The reasons for the verdict, the most important first.
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = self.finding.explain();
+        if self.verdict == Verdict::Valid {
+            sentences.extend(self.wrong_refusal.iter().map(Gap::line));
+        }
         sentences.extend(self.notes.iter().cloned());
         sentences
     }
@@ -272,7 +294,7 @@ impl Judgement {
         let mut details = self.finding.json();
         self.names.restore(&mut details);
 
-        serde_json::json!({
+        let mut json = serde_json::json!({
             "valid": valid,
             "workload": self.workload,
             "anomalies": self.finding.anomalies(),
@@ -280,7 +302,11 @@ impl Judgement {
             "explanations": self.explain(),
             "details": details,
             "messenger_version": env!("CARGO_PKG_VERSION"),
-        })
+        });
+        if let Some(gap) = &self.wrong_refusal {
+            json["gaps"] = serde_json::json!([gap]);
+        }
+        json
     }
 }
 
@@ -426,7 +452,7 @@ impl Results {
     fn new(world: &World, judgement: Judgement, purpose: Purpose) -> Self {
         let history = world.history();
         let settings = world.settings();
-        let Judgement { verdict, finding, stats, mut notes, names, workload, .. } = judgement;
+        let Judgement { verdict, finding, stats, mut notes, names, workload, wrong_refusal, .. } = judgement;
         notes.extend(world.left_out());
 
         let mut results = Self {
@@ -450,6 +476,7 @@ impl Results {
             late_answers: world.late_answers().clone(),
             repeated_answers: world.repeated_answers().clone(),
             stray_answers: world.stray_answers().clone(),
+            wrong_refusal,
             borrowed_names: world.borrowed_names().clone(),
             swapped: world.swapped(),
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),

@@ -1,12 +1,13 @@
 //! Checks that registers are linearizable: the operations on each key have an order in which each operation takes effect at one
 //! moment between its request and its response.
 //!
-//! A key has no value at first, unless the check has an initial value. A failed operation did not take effect. As in Maelstrom, its error does not show the value. An
+//! A key has no value at first, unless the check has an initial value. A failed operation did not take effect. As in Maelstrom, its error does not affect the verdict. An
 //! indeterminate operation can take effect at any time after its request, or never.
 
 mod bisection;
 pub(crate) mod mutex;
 mod operation;
+pub(crate) mod refusal;
 mod ring;
 mod search;
 pub(crate) mod strings;

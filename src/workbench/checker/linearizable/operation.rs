@@ -61,11 +61,25 @@ impl RegisterOperation {
         }
     }
 
+    /// Whether this is a write or a cas that has not failed.
+    pub(super) fn can_write(&self) -> bool {
+        self.writes().is_some() && self.completion != Completion::Fail
+    }
+
+    /// Whether this is a read or a refused cas whose result is right if the register has `value`.
+    pub(super) fn observes(&self, value: Option<i64>) -> bool {
+        match self.action {
+            Action::Read(seen) => seen == value,
+            Action::Cas { from, .. } => self.completion == Completion::Fail && value != Some(from),
+            Action::Write(_) => false,
+        }
+    }
+
     /// Returns the new value for a write, or for a cas that succeeds if the register has `value`.
     pub(super) fn effect(&self, value: Option<i64>) -> Option<i64> {
         match self.action {
             Action::Write(to) => Some(to),
-            Action::Cas { from, to } if value == Some(from) => Some(to),
+            Action::Cas { from, to } if value == Some(from) && self.can_write() => Some(to),
             Action::Cas { .. } | Action::Read(_) => None,
         }
     }
@@ -77,14 +91,18 @@ impl RegisterOperation {
 
     /// Like [`describe`](Self::describe), with enough digits to differ from the times of other operations.
     pub(super) fn describe_among(&self, names: &Names, others: &[Self]) -> String {
-        let times: Vec<_> = others.iter().chain([self]).flat_map(Self::shown_times).collect();
-        let client = names.client(usize::try_from(self.process).unwrap_or(usize::MAX));
         let action = match self.action {
             Action::Read(value) => format!("read {}", value_text(value, names)),
             Action::Write(value) => format!("wrote {}", names.value(value)),
             Action::Cas { from, to } => format!("changed {} to {}", names.value(from), names.value(to)),
         };
+        self.describe_as(&action, names, others)
+    }
 
+    /// Like [`describe_among`](Self::describe_among), with these words for the action.
+    pub(super) fn describe_as(&self, action: &str, names: &Names, others: &[Self]) -> String {
+        let times: Vec<_> = others.iter().chain([self]).flat_map(Self::shown_times).collect();
+        let client = names.client(usize::try_from(self.process).unwrap_or(usize::MAX));
         let invoked = names.time_among(self.interval.invoked, &times);
         match self.completion {
             Completion::Ok => {

@@ -23,6 +23,9 @@ use crate::workbench::checker::Completion;
 /// Number of operations in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
+/// Number of indeterminate actions whose counts take about as much time and memory as the rest of a step.
+const ACTIONS_PER_STEP: usize = 8;
+
 /// The result of a search.
 pub(super) enum SearchEnd {
     Linearizable,
@@ -44,7 +47,7 @@ pub(super) struct Misfit {
 /// Each choice of the next operation has a number. The lowest numbers are the successful operations, in the order of their
 /// responses. Then each action of indeterminate operations has a number, for its first operation that is not placed.
 pub(super) struct Search<'a> {
-    /// The successful operations.
+    /// The successful operations. A refusal counts as a successful read.
     successful: Vec<&'a RegisterOperation>,
     /// The indeterminate operations by action, in the order of their requests.
     indeterminate: Vec<Vec<&'a RegisterOperation>>,
@@ -102,18 +105,37 @@ struct DeadEnd {
 
 impl<'a> Search<'a> {
     pub(super) fn new(operations: &[&'a RegisterOperation], initial: Option<i64>, steps: u64) -> Self {
+        Self::with_refusals(operations, &[], initial, steps)
+    }
+
+    /// Creates a search whose order also has these [refusals](super::refusal::find).
+    pub(super) fn with_refusals(
+        operations: &[&'a RegisterOperation],
+        refusals: &[&'a RegisterOperation],
+        initial: Option<i64>,
+        mut steps: u64,
+    ) -> Self {
         let with_result = |completion| -> Vec<_> {
             operations.iter().copied().filter(|operation| operation.completion == completion).collect()
         };
 
         let mut successful = with_result(Completion::Ok);
+        successful.extend(refusals);
         successful.sort_by_key(|operation| operation.completed());
         let mut by_request: Vec<_> = (0..successful.len()).collect();
         by_request.sort_by_key(|&choice| successful[choice].interval.invoked);
 
         let mut indeterminate = with_result(Completion::Info);
-        let unneeded = remove_unneeded(&mut indeterminate, &successful);
+        let unneeded = if refusals.is_empty() {
+            remove_unneeded(&mut indeterminate, &successful)
+        } else {
+            // A write of any value can explain a refused cas.
+            indeterminate.extract_if(.., |operation| !operation.can_write()).collect()
+        };
         let indeterminate = by_action(indeterminate);
+        if !refusals.is_empty() {
+            steps /= (indeterminate.len() / ACTIONS_PER_STEP).max(1) as u64;
+        }
 
         Self {
             remaining: Ring::new(&by_request),
@@ -213,7 +235,7 @@ impl<'a> Search<'a> {
         let mut choice = self.remaining.first();
         while let Some(operation) = self.candidate(choice) {
             self.spend_steps(1);
-            if operation.needs() == Some(value) {
+            if operation.needs() == Some(value) || operation.observes(Some(value)) {
                 return true;
             }
             choice = self.remaining.next(choice);
@@ -229,7 +251,7 @@ impl<'a> Search<'a> {
         while let Some(operation) = self.candidate(choice) {
             self.spend_steps(1);
             let following = self.remaining.next(choice);
-            if operation.action == Action::Read(self.value) {
+            if operation.observes(self.value) {
                 self.place(choice, operation, self.value);
             }
             choice = following;
@@ -272,7 +294,7 @@ impl<'a> Search<'a> {
                 self.first = self.first.min(choice);
             }
 
-            if !matches!(operation.action, Action::Read(_)) {
+            if operation.can_write() {
                 return Some(self.following(choice));
             }
         }

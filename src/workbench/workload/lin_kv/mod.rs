@@ -2,6 +2,7 @@
 
 mod evidence;
 mod operations;
+mod refusals;
 mod registers;
 
 use std::collections::HashMap;
@@ -12,6 +13,7 @@ use serde_json::json;
 use self::evidence::WithEvidence;
 pub(crate) use self::evidence::unread_keys;
 use self::operations::{key_and_action, register_operation};
+pub(crate) use self::refusals::wrong_refusal;
 use self::registers::Registers;
 use super::contract::{
     CallFailure, Client, CompletedTest, Detail, Finding, Generator, Headline, Picture, Step, UnknownCause,
@@ -135,16 +137,7 @@ impl Workload for LinKv {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let mut operations: Vec<_> = history.iter().filter_map(register_operation).collect();
-        let mut initial = settings.initial.register;
-        if operations.iter().any(has_nil) {
-            initial = initial.or(Some(Names::NIL));
-            for operation in operations.iter_mut().filter(|operation| operation.action == Action::Read(None))
-            {
-                operation.action = Action::Read(Some(Names::NIL));
-            }
-        }
-
+        let (operations, initial) = operations_and_initial(history, settings);
         Box::new(match initial {
             None => linearizable::check_with_names(&operations, STEPS_MAX, names),
             initial => linearizable::check_from(initial, &operations, STEPS_MAX, names),
@@ -202,6 +195,22 @@ impl Client for RegisterClient {
         }
         Step::Done(failure.outcome())
     }
+}
+
+/// Returns the operations of a history, and the value with which each register begins.
+fn operations_and_initial(
+    history: &[Invocation],
+    settings: &Settings,
+) -> (Vec<RegisterOperation>, Option<i64>) {
+    let mut operations: Vec<_> = history.iter().filter_map(register_operation).collect();
+    let mut initial = settings.initial.register;
+    if operations.iter().any(has_nil) {
+        initial = initial.or(Some(Names::NIL));
+        for operation in operations.iter_mut().filter(|operation| operation.action == Action::Read(None)) {
+            operation.action = Action::Read(Some(Names::NIL));
+        }
+    }
+    (operations, initial)
 }
 
 /// Whether an operation writes or expects nil. In such a history, a key without a value has the value nil.
