@@ -868,15 +868,35 @@ fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
 }
 
 #[test]
-fn an_exchange_without_a_response_to_init_ends_after_the_second_timeout() {
+fn an_exchange_without_a_response_to_init_ends_at_the_timeout() {
     let node = |place: usize, _: usize| -> Script {
         let ping =
             json!({"src": format!("n{place}"), "dest": format!("n{}", 1 - place), "body": {"type": "ping"}});
         Box::new(move |_, _| vec![(Duration::from_secs(1), ping.to_string())])
     };
     let outcome = run("echo", settings(2, 3, 5.0, 1), node);
-    assert_invalid(&outcome, "ended the test after 20.0");
-    assert_invalid(&outcome, "within 10 seconds, and not after it got the messages of other nodes");
+    assert_invalid(&outcome, "ended the test after 10.0");
+    assert_invalid(&outcome, "within 10 seconds");
+}
+
+/// The first greeting is held until its receiver has written its own.
+#[test]
+fn a_node_that_has_written_to_a_peer_gets_its_messages_during_init() {
+    let node = |place: usize, _: usize| -> Script {
+        let mut init = Value::Null;
+        let hello =
+            json!({"src": format!("n{place}"), "dest": format!("n{}", 1 - place), "body": {"type": "hello"}});
+        Box::new(move |now, message| match kind(message) {
+            "init" => {
+                init = message.clone();
+                vec![(Duration::from_secs(place as u64), hello.to_string())]
+            }
+            "hello" if now.as_micros() / 1_000_000 == 1 => vec![send(&plain(&init))],
+            "hello" => Vec::new(),
+            _ => vec![send(&plain(message))],
+        })
+    };
+    assert_valid(&run("echo", settings(2, 3, 5.0, 1), node));
 }
 
 #[test]

@@ -36,7 +36,8 @@ impl<E> Cluster<E> {
         let timeout = self.agenda.insert(self.now + self.init_timeout, Event::InitTimeout(node));
         self.request(client, node, 1, "init", &members);
 
-        self.nodes[node].pending_init = Some(PendingInit { client, timeout, has_grace: false });
+        self.nodes[node].pending_init =
+            Some(PendingInit { client, timeout, has_grace: false, has_written: false });
         self.nodes[node].started = self.now;
         self.pending_inits += 1;
     }
@@ -128,10 +129,20 @@ impl<E> Cluster<E> {
         }
     }
 
+    /// Notes that a node has written to another one. During its `init`, it can now wait for its peers.
+    pub(super) fn note_message_to_peer(&mut self, node: usize) {
+        if let Some(init) = &mut self.nodes[node].pending_init
+            && !mem::replace(&mut init.has_written, true)
+        {
+            self.has_exchange_in_init |= self.released_at.is_some();
+            self.release(node, |src| !src.is_client());
+        }
+    }
+
     /// Stops holding the messages of nodes, if there are any.
     ///
     /// A node can wait for its peers before it responds to `init`, as in Maelstrom. But some programs cannot handle a message
-    /// before that response. So the messages are held until the test would fail.
+    /// before that response. So the messages for a node that has written to no peer are held until the test would fail.
     fn release_messages_of_nodes(&mut self) {
         let is_of_node = |src: Address| !src.is_client();
         if self.nodes.iter().flat_map(|node| &node.held).any(|held| is_of_node(held.src)) {

@@ -85,7 +85,7 @@ pub(crate) struct Cluster<E> {
     pub(crate) swapped: Option<(usize, Address)>,
     /// When the cluster stopped holding the messages of nodes during `init`.
     pub(crate) released_at: Option<Instant>,
-    /// Whether a node has sent a message to a node since then, before its response to `init`.
+    /// Whether a node has sent its first message to a node since then, before its response to `init`.
     has_exchange_in_init: bool,
     /// The first protocol error of each kind.
     pub(crate) protocol_errors: Vec<Failure>,
@@ -138,6 +138,8 @@ struct PendingInit {
     timeout: TimerKey,
     /// Whether the timeout was extended, because held messages were released.
     has_grace: bool,
+    /// Whether the node has written to another node. Then it gets the messages of nodes at once.
+    has_written: bool,
 }
 
 impl<E> Cluster<E> {

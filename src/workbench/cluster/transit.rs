@@ -20,8 +20,10 @@ use crate::workbench::environment::services::Service;
 impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
-        if self.released_at.is_some() && dest.node().is_some() && dest != sender {
-            self.has_exchange_in_init |= sender.node().is_some_and(|sender| self.nodes[sender].awaits_init());
+        if let (Address::Node(sender), Address::Node(receiver)) = (sender, dest)
+            && sender != receiver
+        {
+            self.note_message_to_peer(sender);
         }
         let Delivery { copies, fate: decisions } = self.draw_delivery(id, sender, dest);
         for (copy, &delay) in (1..).zip(&copies) {
@@ -101,9 +103,9 @@ impl<E> Cluster<E> {
             return;
         }
 
-        // Until the node responds to `init`, it gets only responses to its own requests.
+        // Until the node responds to `init` or writes to a peer, it gets only responses to its own requests.
         if let Address::Node(node) = dest
-            && self.nodes[node].awaits_init()
+            && self.nodes[node].pending_init.is_some_and(|init| !init.has_written)
             && self.released_at.is_none()
             && !self.is_response(src, &text)
         {
