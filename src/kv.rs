@@ -142,9 +142,9 @@ impl<S: Service, W: 'static> Kv<S, W> {
     /// use messenger::kv::Cas;
     ///
     /// match Kv::<Lin, _>::new(&node).cas("x", 7, 8).await? {
-    ///     Cas::Swapped => println!("x is 8"),
-    ///     Cas::Differs => println!("x was not 7"),
-    ///     Cas::Missing => println!("there is no x"),
+    ///     Cas::Swapped => eprintln!("x is 8"),
+    ///     Cas::Differs => eprintln!("x was not 7"),
+    ///     Cas::Missing => eprintln!("there is no x"),
     /// }
     /// # Ok(Answer::new("done"))
     /// # }));

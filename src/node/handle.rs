@@ -33,7 +33,8 @@ use crate::wire::error::RpcError;
 impl<H: 'static> Context<'_, H> {
     /// Handles a request with async code, which returns the response.
     ///
-    /// The code can await only futures of its [`Handle`] and combinations of them. Other futures would not wake the node.
+    /// The code can await futures of its [`Handle`], and those that another handler completes, such as a mutex or a channel.
+    /// Futures that need another runtime do not work.
     /// For code that blocks, use [`Handle::blocking`].
     ///
     #[cfg_attr(feature = "serde", doc = "```")]

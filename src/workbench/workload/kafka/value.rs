@@ -97,7 +97,7 @@ fn is_poll_result(value: &Data) -> bool {
     }
 }
 
-/// Whether the result of a `poll` is only its request, `[["poll"]]`. Maelstrom's `history.edn` has such final polls.
+/// Whether the result of a `poll` is only its request, `[["poll"]]`. A `history.edn` can have such final polls.
 pub(super) fn lacks_messages(result: &Data) -> bool {
     result.item(0).is_some_and(|poll| {
         poll.item_count() == Some(1) && poll.item(0).is_some_and(|f| f.as_text() == Some("poll"))
