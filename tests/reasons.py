@@ -611,7 +611,7 @@ REASONS = [
 def problem(run, sentence):
     """Returns "false", "unknown" or None."""
     try:
-        is_true = not sentence.startswith("why: ") or dispatch(REASONS, re.sub("^why: (in another case: )?", "", sentence), run)
+        is_true = not sentence.startswith("why: ") or dispatch(REASONS, re.sub(r"^why: (in another case: )?|\. Maelstrom never duplicates .*", "", sentence), run)
     except UnknownForm:
         return "unknown"
     return None if is_true and not run.unknown_clients(sentence) else "false"

@@ -101,8 +101,14 @@ impl Results {
             }
             Reason::ProtocolError => {
                 let breach = self.breaches.first()?;
-                let lines = counted(usize::try_from(breach.count).unwrap_or(usize::MAX), "line");
-                lead(failure_name(&breach.kind), Some(format!("{lines} on stdout broke the protocol")), false)
+                let count = usize::try_from(breach.count).unwrap_or(usize::MAX);
+                let headline = match breach.kind {
+                    FailureKind::Protocol(ProtocolErrorKind::WrongResponse { .. }) => {
+                        format!("{} had a wrong type or field", counted(count, "response"))
+                    }
+                    _ => format!("{} on stdout broke the protocol", counted(count, "line")),
+                };
+                lead(failure_name(&breach.kind), Some(headline), false)
             }
             Reason::Anomaly => lead(self.name_anomaly(world), None, !self.is_explained_by_isolation()),
             Reason::Unresponsive => {
@@ -127,6 +133,16 @@ impl Results {
             lead.name = EXCEPTION;
         }
         Some(lead)
+    }
+
+    /// Lists the leading error on stderr with the others, if a duplicate explains the verdict without it.
+    pub(super) fn demote_unrelated_error(&mut self) {
+        if self.main_reason() == Some(&Reason::Anomaly)
+            && self.why.first().is_some_and(|why| why.is_duplicate)
+            && let Some(error) = self.logged.cause.take()
+        {
+            self.logged.others.insert(0, error.sentence);
+        }
     }
 
     fn has_exception(&self) -> bool {

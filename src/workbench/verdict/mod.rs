@@ -504,6 +504,7 @@ impl Results {
         } else {
             results.judge(world, verdict, purpose);
         }
+        results.demote_unrelated_error();
         results
     }
 

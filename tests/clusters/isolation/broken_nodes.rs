@@ -294,8 +294,11 @@ fn write_skew_is_valid_for_snapshot_isolation() {
 #[test]
 #[ignore = "slow"]
 fn a_lost_append_is_invalid() {
-    let words =
-        ["violates strict-serializable", "not strong-session-read-uncommitted", "no read returned it"];
+    let words = [
+        "violates strict-serializable",
+        "not strong-session-read-uncommitted",
+        "was acknowledged and is missing",
+    ];
     assert_caught(&ListAppend, Bug::LosesWrites, Model::StrictSerializable, &words);
 }
 

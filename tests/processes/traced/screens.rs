@@ -193,7 +193,12 @@ fn an_exception() {
 
 #[test]
 fn a_wrong_field_in_a_response() {
-    assert_failure("wrong-field", "echo", "-- wrong-field", &["broke the protocol", "`messenger help echo`"]);
+    assert_failure(
+        "wrong-field",
+        "echo",
+        "-- wrong-field",
+        &["wrong type or field", "`messenger help echo`"],
+    );
 }
 
 #[test]

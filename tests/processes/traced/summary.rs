@@ -1,5 +1,7 @@
 //! What the summary of `messenger test` says about crashes, errors and causes, and how it repeats plans.
 
+mod duplicates;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;

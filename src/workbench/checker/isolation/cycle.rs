@@ -77,7 +77,7 @@ pub(crate) fn members(transactions: &Transactions, indices: impl IntoIterator<It
     indices.into_iter().filter(|&index| index != NONE).map(|index| member(transactions, index)).collect()
 }
 
-fn member(transactions: &Transactions, index: u32) -> Member {
+pub(super) fn member(transactions: &Transactions, index: u32) -> Member {
     let transaction = &transactions.all[index as usize];
     let known = |number: u32| (number != NONE).then_some(number as usize);
     Member {

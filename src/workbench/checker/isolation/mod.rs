@@ -5,6 +5,7 @@
 
 mod cycle;
 mod fractured;
+mod lost;
 mod notes;
 mod orders;
 mod polygraph;
@@ -73,6 +74,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     results.refuted = Refuted::by(&forbidden);
     results.strongest_left = Model::all().rev().find(|&model| !results.violates(model));
     results.verdict = verdict(&results);
+    results.lost = lost::find(transactions, &results);
     results
 }
 
@@ -94,6 +96,7 @@ fn initial_results(transactions: &Transactions, models: &[Model], dependencies: 
         ambiguous: transactions.repeated_write(),
         has_lists: transactions.has_lists,
         has_fractured_read: false,
+        lost: None,
         names: Arc::clone(&transactions.names),
     }
 }

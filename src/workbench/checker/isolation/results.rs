@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use super::lost::LostAppend;
 use crate::workbench::checker::models::{Anomaly, Class, Model, Order, Refuted};
 use crate::workbench::checker::{Completion, Interval, Verdict};
 use crate::workbench::history::Names;
@@ -40,6 +41,8 @@ pub struct IsolationResults {
     pub(crate) has_lists: bool,
     /// Whether a fractured read was found. `findings` can have it as a cycle.
     pub(crate) has_fractured_read: bool,
+    /// The lost append on which the simplest anomaly rests.
+    pub(crate) lost: Option<LostAppend>,
     /// The names of clients, values and times in texts and pictures.
     pub(crate) names: Arc<Names>,
 }
@@ -158,14 +161,13 @@ impl IsolationResults {
             sentences.push(format!("{reason}, so nothing was checked"));
         }
 
-        let simplest = self.simplest();
-        if let Some((_, example)) = simplest {
-            sentences.extend(example.sentences.first().cloned());
+        if let Some((summary, proof)) = self.summary_and_proof() {
+            sentences.push(summary.clone());
             sentences.extend(self.violated());
-            sentences.extend(example.sentences.iter().skip(1).cloned());
+            sentences.extend_from_slice(proof);
         }
 
-        let explained = simplest.map(|(finding, _)| finding.anomaly);
+        let explained = self.simplest().map(|(finding, _)| finding.anomaly);
         let others = self.findings.iter().filter(|finding| Some(finding.anomaly) != explained);
         let (forbidden, allowed): (Vec<_>, Vec<_>) = others.partition(|finding| finding.is_forbidden);
         if !forbidden.is_empty() {
@@ -229,6 +231,14 @@ impl IsolationResults {
         self.forbidden()
             .flat_map(|finding| finding.examples.iter().map(move |example| (finding, example)))
             .min_by_key(|(_, example)| example.cycle.as_ref().map_or(0, |cycle| cycle.members.len()))
+    }
+
+    /// Returns the sentences about the simplest anomaly.
+    pub(crate) fn summary_and_proof(&self) -> Option<(&String, &[String])> {
+        match &self.lost {
+            Some(lost) => lost.sentences.split_first(),
+            None => self.simplest()?.1.sentences.split_first(),
+        }
     }
 
     /// Lists the violated requested models, the weakest violated models, and the strongest models that are not violated.

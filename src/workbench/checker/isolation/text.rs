@@ -28,7 +28,7 @@ impl Transactions {
         self.names.value(self.keys[key as usize].name)
     }
 
-    fn value_name(&self, version: u32) -> String {
+    pub(super) fn value_name(&self, version: u32) -> String {
         self.names.value(self.versions[version as usize].value)
     }
 

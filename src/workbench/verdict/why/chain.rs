@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::calls::{Call, REACTION_MAX, arrival, is_error, result};
 use super::evidence::Evidence;
-use super::reason::{AWAIT_SUCCESS, Why};
+use super::reason::{APPLY_ONCE, AWAIT_SUCCESS, Why};
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
@@ -64,8 +64,11 @@ pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> 
 
 /// Describes the calls of a write that took effect twice, if one arrived twice or got no response.
 pub(super) fn doubled(evidence: &Evidence<'_>, write: usize, read: usize) -> Option<Why> {
-    let why = describe_if(evidence, &[write, read], |chain| chain.has_duplicate() || chain.has_open_call())?;
-    Some(why.with_remedy("a call can take effect twice: give each write an id, and apply each id once"))
+    // A retry repeats a write in Maelstrom too.
+    let retried =
+        describe_if(evidence, &[write, read], Chain::has_open_call).map(|why| why.with_remedy(APPLY_ONCE));
+    retried
+        .or_else(|| describe_if(evidence, &[write, read], Chain::has_duplicate).map(Why::caused_by_duplicate))
 }
 
 fn describe_if<'a>(

@@ -209,7 +209,7 @@ impl<'a> Evidence<'a> {
 }
 
 /// Returns the items of a sorted list from one time to another, including both times.
-fn within<T>(items: &[T], from: Instant, to: Instant, time: impl Fn(&T) -> Instant) -> &[T] {
+pub(super) fn within<T>(items: &[T], from: Instant, to: Instant, time: impl Fn(&T) -> Instant) -> &[T] {
     let start = items.partition_point(|item| time(item) < from);
     let end = items.partition_point(|item| time(item) <= to);
     &items[start..end.max(start)]

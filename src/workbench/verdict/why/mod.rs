@@ -5,6 +5,7 @@
 //! - `msg_id` and `in_reply_to`, which pair requests and responses
 //! - the protocol of a service: a read returned an old value, or a replay of the writes shows a lost update
 //! - a definite error (not 0 or 13) that a node sent while it waited for a call that succeeded
+//! - two responses to a forwarded write that arrived twice, and a history that shows both effects
 //! - the nodes that a message can have reached since a write, directly or through other nodes
 //! - a value that is unique in the test: an element of a set that is at least 100, and was in no message before its `add`
 //!
@@ -23,6 +24,7 @@ mod missed;
 mod offsets;
 mod overwritten;
 mod reason;
+mod redelivered;
 mod service;
 mod sockets;
 mod stale;
@@ -69,21 +71,27 @@ pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<
 /// operation, if they are irregular.
 pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
     let Symptoms { unresponsive, questions, shown } = symptoms;
+    let of_register = shown.first().and_then(|&wrong| redelivered::of_register(world, wrong, names));
+    let doubled = || redelivered::doubled(world, questions.first()?, names);
     let Some(evidence) = &Evidence::new(world, names) else {
-        return with_example_first(in_full_journal(world, questions, names), shown);
+        let causes = of_register.or_else(doubled).into_iter().chain(in_full_journal(world, questions, names));
+        return with_example_first(causes.collect(), shown);
     };
 
     let mut causes = Vec::new();
     for &(node, since) in unresponsive.iter().take(UNRESPONSIVE_MAX) {
         causes.extend(unresponsive::why(evidence, node, since));
     }
-    causes.extend(questions.iter().filter_map(|question| find_cause(evidence, question)));
+    match of_register {
+        // The copies explain all wrong results.
+        Some(cause) => causes.push(cause),
+        None => causes.extend(questions.iter().filter_map(|question| find_cause(evidence, question))),
+    }
 
     if causes.is_empty() {
         let wrong = || shown.iter().copied().take(QUESTIONS_MAX);
-        let cause = wrong()
-            .next()
-            .and_then(|operation| erased::of_transaction(evidence, operation))
+        let cause = doubled()
+            .or_else(|| erased::of_transaction(evidence, wrong().next()?))
             .or_else(|| {
                 wrong()
                     .filter(|&operation| !is_final_sum(evidence, operation))
@@ -115,6 +123,7 @@ fn with_example_first(mut causes: Vec<Why>, shown: &[usize]) -> Vec<Why> {
     if let Some(first) = causes.first_mut().filter(|first| !is_about(first, shown)) {
         first.sentence.insert_str(0, "in another case: ");
         first.remedy = None;
+        first.is_duplicate = false;
     }
     causes
 }

@@ -14,6 +14,8 @@ pub struct Why {
     pub operations: Vec<usize>,
     /// What removes this cause, if the evidence shows that.
     pub(crate) remedy: Option<&'static str>,
+    /// Whether the cause is a request that the network delivered twice.
+    pub(crate) is_duplicate: bool,
 }
 
 /// The remedy for a write that a node has lost in a kill.
@@ -28,10 +30,24 @@ pub(super) const COMPARE_AND_SET: &str =
 pub(super) const AWAIT_SUCCESS: &str =
     "respond only after the service has accepted the write, and retry if it refuses";
 
+/// The remedy for a write that took effect twice.
+pub(super) const APPLY_ONCE: &str =
+    "a call can take effect twice: give each write an id, and apply each id once";
+
 impl Why {
     pub(super) fn new(sentence: String, messages: &[&Entry], operations: &[usize]) -> Self {
         let messages = messages.iter().map(|entry| entry.id).collect();
-        Self { sentence, messages, operations: operations.to_vec(), remedy: None }
+        Self { sentence, messages, operations: operations.to_vec(), remedy: None, is_duplicate: false }
+    }
+
+    /// Marks a duplicate as the cause, and adds that a node for Maelstrom need not tolerate it.
+    pub(super) fn caused_by_duplicate(self) -> Self {
+        let sentence = format!(
+            "{}. Maelstrom never duplicates a message: to omit this fault, choose faults without `duplicate`, such as \
+             `--nemesis partition`",
+            self.sentence
+        );
+        Self { sentence, remedy: Some(APPLY_ONCE), is_duplicate: true, ..self }
     }
 
     pub(super) fn with_remedy(self, remedy: impl Into<Option<&'static str>>) -> Self {

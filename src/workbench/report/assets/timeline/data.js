@@ -43,7 +43,10 @@ for (const operation of operations) {
 /** @param {unknown} value */
 const valueText = (value) => (typeof value === "string" ? value : JSON.stringify(value));
 /** @param {Operation} operation */
-const requestText = ({ f, request }) => (request === null ? f : f + " " + valueText(request));
+const requestText = ({ f, request }) => {
+  if (request !== null) return f + " " + valueText(request);
+  return f === "crash" ? "crash of the client" : f;
+};
 // A result that repeats its request is shown if it is wrong or has a null, because a null is also what a read can return.
 /** @param {Operation} operation */
 const resultText = (operation) => {

@@ -1,0 +1,267 @@
+//! Finds a forwarded write that took effect again, because the network delivered it twice.
+//!
+//! A second response shows that a node handled the copy, but it can come from a cache. So the history has to show the effect
+//! too. These rules also hold for a node that forwards a request with the `src` of its client.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::calls::{REACTION_MAX, header};
+use super::evidence::within;
+use super::reason::Why;
+use crate::time::Instant;
+use crate::workbench::checker::question::Question;
+use crate::workbench::checker::{Completion, Interval, Verdict};
+use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::{Invocation, Names, Outcome};
+use crate::workbench::world::World;
+
+/// The kinds of writes, and the fields that identify one in the body of a message.
+const WRITES: [(&str, &[&str]); 4] = [
+    ("cas", &["key", "from", "to"]),
+    ("write", &["key", "value"]),
+    ("txn", &["txn"]),
+    ("send", &["key", "msg"]),
+];
+
+/// Maximum copies that are tried as the cause. Each one takes a check of its key.
+const SUSPECTS_MAX: usize = 8;
+
+/// A forwarded write that arrived twice and got two responses.
+struct Redelivery<'a> {
+    /// The index of the write in the history.
+    write: usize,
+    message: &'a Entry,
+    responses: [&'a Entry; 2],
+}
+
+/// Explains a value that is twice in a list or a log.
+pub(super) fn doubled(world: &World, question: &Question, names: &Names) -> Option<Why> {
+    let &Question::Doubled { write, read, .. } = question else { return None };
+    let seen = world.history().get(read)?.interval.completed;
+    let copy = redeliveries(world).into_iter().find(|copy| {
+        copy.write == write
+            && copy.message.received[1] <= seen
+            && !copy.responses.iter().any(|response| has_type(response, "error"))
+    })?;
+    Some(copy.explain(world, names, read, "both took effect"))
+}
+
+/// Explains an operation on a register that is not linearizable.
+///
+/// The history must be linearizable if *each* acknowledged copy takes effect between its arrival and its response. With a
+/// node that ignores copies, the reads contradict that.
+pub(super) fn of_register(world: &World, wrong: usize, names: &Names) -> Option<Why> {
+    if world.workload().name() != "lin-kv" {
+        return None;
+    }
+    let history = world.history();
+    let misfit = history.get(wrong)?;
+    let copies = redeliveries(world);
+    let mut effects: Vec<_> = copies.iter().filter_map(|copy| Some((copy, copy.effect(history)?))).collect();
+    effects.sort_by_key(|(_, effect)| effect.interval.invoked);
+
+    // A `cas` can depend on an earlier copy, so each suspect is tried with the copies before it.
+    let mut earlier: Vec<_> = effects.iter().filter(|(_, effect)| has_same_key(effect, misfit)).collect();
+    earlier.retain(|(_, effect)| effect.interval.invoked <= misfit.interval.completed);
+    let fits = |count: usize| fits_with(world, misfit, earlier[..count].iter().map(|(_, effect)| effect));
+    let mut counts = (1..=earlier.len()).rev().take(SUSPECTS_MAX);
+    let (cause, _) = earlier[counts.find(|&count| fits(count) && !fits(count - 1))? - 1];
+
+    let all = in_order(history.iter().chain(effects.iter().map(|(_, effect)| effect)));
+    let is_explained = cause.can_affect(world, misfit)
+        && world.workload().check(&all, world.settings()).verdict() == Verdict::Valid;
+    let proof = "the history is linearizable if each delivery counts as an operation";
+    is_explained.then(|| cause.explain(world, names, wrong, proof))
+}
+
+/// Whether further operations make the key of `misfit` linearizable up to its response.
+fn fits_with<'a>(
+    world: &'a World,
+    misfit: &Invocation,
+    further: impl Iterator<Item = &'a Invocation>,
+) -> bool {
+    let of_key = in_order(world.history().iter().filter(|other| has_same_key(other, misfit)).chain(further));
+    let wrong = world.workload().check(&of_key, world.settings()).first_witnesses(&of_key);
+    wrong.iter().all(|&index| {
+        of_key[index] != *misfit && of_key[index].interval.completed >= misfit.interval.completed
+    })
+}
+
+fn has_same_key(one: &Invocation, other: &Invocation) -> bool {
+    one.operation.value.item(0) == other.operation.value.item(0)
+}
+
+fn in_order<'a>(operations: impl Iterator<Item = &'a Invocation>) -> Vec<Invocation> {
+    let mut history: Vec<_> = operations.cloned().collect();
+    history.sort_by_key(|invocation| invocation.interval.invoked);
+    history
+}
+
+impl Redelivery<'_> {
+    /// Returns the delivery whose result the client did not get, as an operation, unless it was refused.
+    fn effect(&self, history: &[Invocation]) -> Option<Invocation> {
+        let write = &history[self.write];
+        let are_refused = self.responses.map(|response| has_type(response, "error"));
+        let delivery = match (are_refused, write.outcome.completion()) {
+            ([false, false], _) | ([true, false], Completion::Fail) => 1,
+            ([false, true], Completion::Fail) => 0,
+            _ => return None,
+        };
+
+        let response = self.responses[delivery];
+        let outcome = if write.operation.f == "write" || has_type(response, "cas_ok") {
+            Outcome::Ok(write.operation.value.clone())
+        } else {
+            Outcome::Info("the response does not show the result".into())
+        };
+        let interval = Interval { invoked: self.message.received[delivery], completed: response.sent };
+        Some(Invocation { interval, outcome, error: None, ..write.clone() })
+    }
+
+    /// Whether the node of an operation handled the copy, or sent a message before its response. Otherwise the result is
+    /// from another replica, which can be stale.
+    fn can_affect(&self, world: &World, operation: &Invocation) -> bool {
+        let node = Address::Node(operation.node);
+        let is_forward = |entry: &Entry| {
+            (entry.src == node || Some(entry.src) == client(world, operation))
+                && entry.dest != node
+                && !entry.dest.is_client()
+        };
+        self.responses[1].src == node
+            || sent(world, operation.interval.invoked, operation.interval.completed).iter().any(is_forward)
+    }
+
+    fn explain(&self, world: &World, names: &Names, wrong: usize, proof: &str) -> Why {
+        let Self { write, message, responses } = *self;
+        let Invocation { operation, process, .. } = &world.history()[write];
+        let [first, again] = [0, 1].map(|copy| names.time_among(message.received[copy], &message.received));
+        let sentence = format!(
+            "the network delivered the forwarded {operation} of {} to {} twice, at {first} and at {again}, and {} \
+             responded to the copy too; {proof}",
+            names.client(*process),
+            message.dest,
+            responses[1].src,
+        );
+        Why::new(sentence, &[message, responses[1]], &[write, wrong]).caused_by_duplicate()
+    }
+}
+
+fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
+    let mut duplicated = world.journal().entries().iter().filter(|entry| entry.received.len() > 1).peekable();
+    if duplicated.peek().is_none() {
+        return Vec::new();
+    }
+
+    let requests = write_requests(world);
+    let found = duplicated.filter_map(|message| {
+        let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
+        // Several writes can have the same arguments.
+        let earlier = alike.iter().filter(|(_, request)| request.id < message.id);
+        let &(write, request) =
+            earlier.max_by_key(|(_, request)| [request.src, request.dest].contains(&message.src))?;
+        if header(message).in_reply_to.is_some() || is_replication(world, message) {
+            return None;
+        }
+        let responses = responses(world, message, request)?;
+        Some(Redelivery { write, message, responses })
+    });
+    found.collect()
+}
+
+/// Returns the requests of the writes by their arguments, each with the index of its operation.
+fn write_requests(world: &World) -> BTreeMap<String, Vec<(usize, &Entry)>> {
+    let mut requests = BTreeMap::<_, Vec<_>>::new();
+    for (index, write) in world.history().iter().enumerate() {
+        let is_request = |entry: &&Entry| {
+            Some(entry.src) == client(world, write) && header(entry).kind == write.operation.f
+        };
+        if WRITES.iter().any(|(kind, _)| *kind == write.operation.f)
+            && let Some(request) =
+                sent(world, write.interval.invoked, write.interval.invoked).iter().find(is_request)
+            && let Some(arguments) = objects(request).first().and_then(arguments)
+        {
+            requests.entry(arguments).or_default().push((index, request));
+        }
+    }
+    requests
+}
+
+/// Whether a node sent a message of this type to several receivers at once.
+fn is_replication(world: &World, message: &Entry) -> bool {
+    message.src.node().is_some()
+        && sent(world, message.sent, message.sent).iter().any(|other| {
+            other.src == message.src
+                && other.dest != message.dest
+                && header(other).kind == header(message).kind
+        })
+}
+
+/// Returns the responses to both deliveries of a message that forwards the `request` of a client.
+fn responses<'a>(world: &'a World, message: &Entry, request: &Entry) -> Option<[&'a Entry; 2]> {
+    let [first, again] = [message.received[0], message.received[1]];
+    let find = |wait, is_response: &dyn Fn(&Entry) -> bool| {
+        let after =
+            |at, id| sent(world, at, at + wait).iter().find(|entry| entry.id > id && is_response(entry));
+        let one = after(first, message.id)?;
+        Some([one, after(again, one.id)?])
+    };
+    let [client_id, own_id] = [request, message].map(|entry| header(entry).msg_id);
+    let is_to_client = |entry: &Entry| entry.dest == request.src && entry.src != request.dest;
+    let is_back = |entry: &Entry| (entry.src, entry.dest) == (message.dest, message.src);
+
+    let timeout = world.answer_within();
+    find(timeout, &|entry| is_to_client(entry) && header(entry).in_reply_to == client_id)
+        .or_else(|| {
+            find(timeout, &|entry| own_id.is_some() && is_back(entry) && header(entry).in_reply_to == own_id)
+        })
+        // Nodes can also pair their messages by a field of their own.
+        .or_else(|| find(REACTION_MAX, &|entry| is_back(entry) && header(entry).in_reply_to.is_none()))
+}
+
+fn client(world: &World, operation: &Invocation) -> Option<Address> {
+    world.clients().get(&operation.process).copied().map(Address::Client)
+}
+
+fn sent(world: &World, from: Instant, to: Instant) -> &[Entry] {
+    within(world.journal().entries(), from, to, |entry| entry.sent)
+}
+
+/// Returns the body of a message and the objects that it wraps. Lists are left out, because they hold entries of a log.
+fn objects(message: &Entry) -> Vec<Value> {
+    let mut objects = Vec::new();
+    let mut parts = Vec::from_iter(serde_json::from_str::<Value>(&message.body).ok());
+    while let Some(part) = parts.pop() {
+        if let Some(fields) = part.as_object() {
+            parts.extend(fields.values().filter(|field| field.is_object()).cloned());
+            objects.push(part);
+        }
+    }
+    objects
+}
+
+/// Returns the kind and the arguments of the write in an object, if it has one.
+///
+/// A struct of Go can have the fields of all kinds, capitalise their names, and omit those that are 0.
+fn arguments(object: &Value) -> Option<String> {
+    let fields = object.as_object()?;
+    let field = |name: &str| {
+        fields.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    };
+    let is_named =
+        |kind: &str| fields.values().filter_map(Value::as_str).any(|text| text.eq_ignore_ascii_case(kind));
+    if is_named("read") {
+        return None;
+    }
+
+    let by_fields = || WRITES.into_iter().find(|(_, names)| names.iter().all(|name| field(name).is_some()));
+    let (kind, names) = WRITES.into_iter().find(|(kind, _)| is_named(kind)).or_else(by_fields)?;
+    let values: Vec<_> =
+        names.iter().map(|name| field(name).map_or_else(|| "0".to_owned(), Value::to_string)).collect();
+    Some(format!("{kind} {}", values.join(" ")))
+}
+
+fn has_type(message: &Entry, kind: &str) -> bool {
+    objects(message).iter().any(|object| object["type"] == kind)
+}
