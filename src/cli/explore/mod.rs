@@ -146,10 +146,6 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     print_line(args, &format!("{heading}; seeds from {first_seed}"))?;
     let mut runner = Runner::new(&output.subject, &store.path);
     runner.on_long_test = Box::new(|world| output.show_long_test(world));
-    let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
-        Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
-        checked => checked?,
-    };
 
     let give_up = || {
         let seed = interrupt::running_seeds().pop().filter(|_| program.driver() == Driver::Simulated)?;
@@ -157,6 +153,10 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };
     let search = || {
+        let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
+            Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
+            checked => checked?,
+        };
         let is_shortened =
             with_progress_lines(&output.progress, || preparation::prepare(&runner, output, &mut seeds))?;
         match search_and_print(&runner, output, saved, &seeds, data_folder, findings)? {

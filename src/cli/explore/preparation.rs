@@ -22,7 +22,7 @@ pub(super) fn prepare(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seed
             seeds.set_time_scale(TimeScale(factor));
             Some(format!("time scale {factor}"))
         }
-        (None, None) => match measure(runner, seeds) {
+        (None, None) => match measure(runner, output, seeds) {
             Err(_) if interrupt::signal().is_some() => None,
             measured => measured?,
         },
@@ -52,8 +52,8 @@ fn shorten(
     ))
 }
 
-/// Stretches the seeds if the nodes are slow to elect a leader.
-fn measure(runner: &Runner<'_>, seeds: &mut Seeds) -> io::Result<Option<String>> {
+/// Stretches the seeds if the nodes are slow to elect a leader. Prints a note if they elect no second one.
+fn measure(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::Result<Option<String>> {
     let swarm = &seeds.swarm;
     let Drawn { time_limit, pace, .. } = swarm.drawn;
     let draws_times = time_limit || (pace && !swarm.fixed.faults.is_empty());
@@ -64,6 +64,13 @@ fn measure(runner: &Runner<'_>, seeds: &mut Seeds) -> io::Result<Option<String>>
     }
 
     let waits = Waits::measure(runner, swarm)?;
+    if let Some((node, waited)) = waits.irreplaceable {
+        let note = format!(
+            "no failover: with the busiest node n{node} cut off, the others served no write for {} s",
+            waited.as_secs_f64()
+        );
+        output.progress.suspend(|| print_line(output.args, &note))?;
+    }
     let scale = waits.time_scale();
     seeds.set_time_scale(scale);
     let failover = waits.failover.map(|wait| format!(", and {:.1} s after a partition", wait.as_secs_f64()));

@@ -56,7 +56,8 @@ pub(super) fn reduce_and_print(
             });
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();
-            let saved = has_begun.then(|| regressions::save(output, &shrunk.plan, &failure.signature));
+            let saved =
+                has_begun.then(|| regressions::save(runner, output, &shrunk.plan, &failure.signature));
             let saved = saved.flatten().map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {

@@ -14,7 +14,7 @@ use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::explore::search::{
-    EndedSeed, Findings, Observer as _, Runner, Seeds, fits, is_within_rules, run_saved,
+    EndedSeed, Findings, Observer as _, Runner, Seeds, fits, is_within_rules, run_saved, with_long_faults,
 };
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gap;
@@ -62,6 +62,7 @@ pub(super) fn run(
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
+        findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_seed(tried.seed, None)));
         findings.gaps.extend(output.program.gap_of_saved(&file));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
@@ -113,10 +114,12 @@ fn name(file: &Path) -> String {
     file.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Saves the reduced plan of a user's nodes, and returns its file. An error is only printed: the report has the plan, too.
-pub(super) fn save(output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
+/// Saves the reduced plan of a user's nodes with long faults, and returns its file.
+///
+/// An error is only printed, because the report has the reduced plan.
+pub(super) fn save(runner: &Runner<'_>, output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
     let folder = output.args.regressions.as_deref().filter(|_| !output.program.is_built_in())?;
-    write(folder, plan, finding)
+    write(folder, &with_long_faults(runner, plan, finding), finding)
         .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
         .ok()
 }

@@ -19,8 +19,9 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::deck::Behaviour;
 use crate::workbench::explore::search::{
-    DataFolder, NOTHING_DRAWN, Runner, Seeds, default_faults, nodes_in_faults,
+    DataFolder, NOTHING_DRAWN, Runner, Seeds, default_faults, nodes_in_faults, observe,
 };
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
@@ -191,6 +192,11 @@ impl Search {
                 plan.settings.latency = Latency::LOCAL;
             }
         }
+        let origin = args.job.plan.as_deref().and_then(Origin::read);
+        let race_gap = origin.and_then(|origin| program.gap_of_report(&origin.outcome));
+        if let Some(gap) = race_gap.or_else(|| program.gap_of_saved(args.job.plan.as_deref()?)) {
+            line.add_gap(gap);
+        }
         program.check()?;
         check_driver(&plan.settings, driver)?;
         // The search needs no journal for simulated nodes: a test runs again for its report.
@@ -219,6 +225,7 @@ impl Search {
         let mut fixed = args.job.settings(driver)?;
         // Probes alone must not make a test without operations valid.
         fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
+        fixed.search.requires_write = fixed.search.requires_progress;
         fixed.search.keeps_evidence =
             fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;
@@ -266,6 +273,7 @@ impl Search {
                 && driver.can_inject(Fault::Stall),
             quick_set_up: driver == Driver::Traced,
             joins: driver == Driver::Traced,
+            behaviour: Behaviour::UNKNOWN,
         }
     }
 }
@@ -309,7 +317,7 @@ fn is_virtual(
     }
 }
 
-/// Adds the default faults, unless an option selects faults. Checks the data folder if the faults depend on it.
+/// Adds the default faults, unless an option selects faults. Observes the nodes if the faults depend on what they do.
 pub(in crate::cli) fn complete_faults(
     args: &ExploreArgs,
     runner: &Runner<'_>,
@@ -320,8 +328,12 @@ pub(in crate::cli) fn complete_faults(
     // A correct node misses the required availability if it is stopped.
     let stops_nodes = has_defaults && args.job.workload.availability.is_none();
     let depends_on_files = stops_nodes || swarm.fixed.has_fault(Fault::needs_files);
-    let data_folder =
-        if depends_on_files { DataFolder::check(runner, swarm)? } else { DataFolder::Unchecked };
+    let has_scenarios = swarm.drawn.pace && (has_defaults || !swarm.fixed.faults.is_empty());
+    let data_folder = if has_scenarios || (depends_on_files && runner.driver().has_processes()) {
+        observe(runner, swarm)?
+    } else {
+        DataFolder::Unchecked
+    };
 
     if has_defaults {
         let mut faults = default_faults(runner.driver(), data_folder, stops_nodes);

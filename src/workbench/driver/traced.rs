@@ -440,7 +440,7 @@ impl Test<'_> {
 
     /// If responses are missing, notes what the unresponsive nodes wait for, and whether a wait ends in real time.
     fn examine_silence(&mut self, world: &mut World) -> io::Result<()> {
-        if !lacks_responses(world) {
+        if !lacks_responses(world) && world.refused_writes().is_empty() {
             return Ok(());
         }
         self.flood.fail_for_chain_or_loop(world);

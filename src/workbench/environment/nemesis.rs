@@ -401,6 +401,8 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
     match settings.search.scenario {
         Scenario::Mixed
         | Scenario::FewOperations
+        | Scenario::Restarts
+        | Scenario::Losses
         | Scenario::StaleLeader
         | Scenario::ClockJumps
         | Scenario::ExpiredCalls

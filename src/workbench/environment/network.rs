@@ -290,6 +290,22 @@ impl Network {
         })
     }
 
+    /// Whether one node has sent or received nearly all messages between nodes.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn has_central_node(&self) -> bool {
+        /// One of three equal nodes has 67 %. A leader lacks only the messages of failed elections.
+        const PERCENT_MIN: u64 = 85;
+
+        let sent = |from, to| self.sent[self.link_index(Address::Node(from), Address::Node(to))];
+        let counts = (0..self.nodes).map(|node| {
+            let peers = (0..self.nodes).filter(|&peer| peer != node);
+            peers.map(|peer| sent(node, peer) + sent(peer, node)).sum::<u64>()
+        });
+        // Each message counts for two nodes.
+        let total = counts.clone().sum::<u64>() / 2;
+        total > 0 && counts.max().unwrap_or(0) * 100 >= total * PERCENT_MIN
+    }
+
     /// Lets later messages take a microsecond if the latency is local.
     pub(crate) fn end_local_latency(&mut self) {
         if self.latency.spread == Distribution::Local {

@@ -1,4 +1,4 @@
-//! Combinations of faults for replication with a leader or with quorums, and for races between threads.
+//! Combinations of faults, each of which aims at one kind of bug.
 //!
 //! Independent draws seldom give such a combination, and further faults would hide its effect.
 
@@ -16,6 +16,10 @@ pub(crate) enum Scenario {
     /// Long partitions, and so few operations that the nodes are idle between them, and no later one repairs a damage.
     /// This also finds gossip that stops in an idle cluster.
     FewOperations,
+    /// Busy nodes restart again and again, with no other fault. This finds state that is not saved.
+    Restarts,
+    /// Some messages are dropped all the time, with no other fault. This finds a retry that arrives after later steps.
+    Losses,
     /// Partitions follow each other and operations are few, so leaders change before they have replicated much.
     /// This finds an entry of an old term that is committed, and with late duplicates a vote that counts twice.
     Takeovers,
@@ -42,41 +46,11 @@ pub(crate) enum Scenario {
     Contention,
 }
 
-/// The scenarios of consecutive seeds, each with its number of seeds.
-pub(crate) type Deck = [(Scenario, u64)];
-
 impl Scenario {
-    /// For registers on three or more nodes, which need a leader or quorums.
-    pub(crate) const WITH_LEADER: &Deck = &[
-        (Self::Mixed, 3),
-        (Self::Takeovers, 4),
-        (Self::LateCopies, 5),
-        (Self::Handover, 3),
-        (Self::EvenSplit, 2),
-        (Self::RestartingBridge, 5),
-        (Self::StaleLeader, 2),
-        (Self::ClockJumps, 1),
-    ];
-
-    /// For logs and transactions, which can have a leader, but are often kept in a service that no partition reaches.
-    pub(crate) const WITH_SERVICE: &Deck = &[
-        (Self::Mixed, 5),
-        (Self::Contention, 3),
-        (Self::ExpiredCalls, 4),
-        (Self::StaleLeader, 1),
-        (Self::Takeovers, 3),
-    ];
-
-    /// Only these workloads have something to check after few operations.
-    pub(crate) const WITHOUT_LEADER: &Deck =
-        &[(Self::Mixed, 5), (Self::FewOperations, 2), (Self::Contention, 1)];
-
     /// Returns the scenario of a seed, or a mixed test if the scenario needs other kinds of faults than these.
     ///
     /// The scenarios are dealt from a shuffled deck, so that even a short search has each of them.
-    pub(crate) fn draw(seed: u64, deck: &Deck, kinds: &[Fault]) -> Self {
-        let mut cards: Vec<_> =
-            deck.iter().flat_map(|&(scenario, seeds)| (0..seeds).map(move |_| scenario)).collect();
+    pub(crate) fn draw(seed: u64, mut cards: Vec<Self>, kinds: &[Fault]) -> Self {
         let size = cards.len() as u64;
         Rng::with_seed(mix(seed / size)).shuffle(&mut cards);
 
@@ -94,6 +68,8 @@ impl Scenario {
         let has = |kind| kinds.contains(&kind);
         match self {
             Self::Mixed | Self::FewOperations | Self::Contention => true,
+            Self::Restarts => kinds.iter().any(|kind| kind.kills()),
+            Self::Losses => has(Fault::Loss),
             Self::Takeovers | Self::EvenSplit => has(Fault::Partition),
             Self::LateCopies => has(Fault::Partition) && has(Fault::Duplicate),
             Self::Handover => has(Fault::Partition) && (has(Fault::Loss) || has(Fault::Reorder)),
@@ -128,12 +104,13 @@ impl Scenario {
             (Self::Takeovers | Self::EvenSplit | Self::RestartingBridge, Fault::Partition)
             | (Self::LateCopies, Fault::Partition | Fault::Duplicate)
             | (Self::Handover, Fault::Partition | Fault::Loss | Fault::Reorder)
+            | (Self::Losses, Fault::Loss)
             | (Self::StaleLeader, Fault::Pause)
             | (Self::ClockJumps, Fault::Clock)
             | (Self::ExpiredCalls, Fault::Pause | Fault::Stall)
             | (Self::Contention, Fault::Stall) => 1.0,
             (Self::Takeovers, Fault::Duplicate) => 0.6,
-            (Self::RestartingBridge, kind) if kind.kills() => 1.0,
+            (Self::Restarts | Self::RestartingBridge, kind) if kind.kills() => 1.0,
             (Self::StaleLeader, Fault::Clock | Fault::Stall) => 0.5,
             _ => 0.0,
         }
@@ -147,7 +124,8 @@ mod tests {
     #[test]
     fn a_deck_has_clock_jumps_alone_or_else_another_stale_leader() {
         let count = |kinds: &[Fault], scenario| {
-            (0..25).filter(|&seed| Scenario::draw(seed, Scenario::WITH_LEADER, kinds) == scenario).count()
+            let deck = [Scenario::StaleLeader, Scenario::StaleLeader, Scenario::ClockJumps];
+            (0..3).filter(|&seed| Scenario::draw(seed, deck.to_vec(), kinds) == scenario).count()
         };
         let counts =
             |kinds| [Scenario::ClockJumps, Scenario::StaleLeader].map(|scenario| count(kinds, scenario));

@@ -148,6 +148,8 @@ pub struct SearchOptions {
     /// A fault that is planned within the pause begins at its end. It ends at its planned time, or keeps its duration if that
     /// time is in the pause too.
     pub pause_after_init: Duration,
+    /// Some node has to accept a write at the end of the test.
+    pub(crate) requires_write: bool,
     pub(crate) separation: Separation,
     /// Replaces the default of [`Settings::init_timeout`].
     pub(crate) init_timeout: Option<Duration>,

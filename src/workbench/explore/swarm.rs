@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 
 use fastrand::Rng;
 
+use super::deck::Behaviour;
 use crate::time::Duration;
 use crate::workbench::environment::draw::one_of;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::network::{Distribution, Latency, mix};
 use crate::workbench::environment::scenario::Scenario;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::workload::properties::Form;
-use crate::workbench::workload::{Workload, properties};
+use crate::workbench::workload::Workload;
 
 /// Without a pause, a request can arrive before a node has loaded its state.
 const PAUSES_AFTER_INIT: [Duration; 3] =
@@ -28,6 +28,9 @@ const LONG_LOGS_ONE_IN: u8 = 3;
 
 /// Maximum messages of a long log.
 const LONG_LOG: usize = 500;
+
+/// Sizes of a cluster with quorums. More nodes cost more, and need more faults for most bugs.
+const MOSTLY_THREE: &[usize] = &[3, 3, 3, 3, 3, 3, 3, 5];
 
 /// The tests to run: their fixed settings, and the settings that the seed determines.
 #[derive(Clone, Debug)]
@@ -71,6 +74,8 @@ pub struct Drawn {
     pub(crate) joins: bool,
     /// Whether a drawn latency of sockets begins with the operations.
     pub(crate) quick_set_up: bool,
+    /// Selects the scenarios.
+    pub(crate) behaviour: Behaviour,
 }
 
 impl Drawn {
@@ -89,6 +94,7 @@ impl Drawn {
         short_stalls: false,
         quick_set_up: false,
         joins: false,
+        behaviour: Behaviour::UNKNOWN,
     };
 }
 
@@ -172,16 +178,16 @@ impl Swarm {
 
     /// Draws a scenario whose settings the seed determines.
     fn scenario(&self, seed: u64, kinds: &[Fault]) -> Scenario {
-        let Drawn { nodes, rate, pace, time_limit, .. } = self.drawn;
-        let has_quorums =
-            matches!(properties(self.workload).form, Form::Registers) && (nodes || self.fixed.nodes >= 3);
-        let deck = match self.workload.may_need_a_leader() {
-            true if pace && has_quorums => Scenario::WITH_LEADER,
-            true if pace => Scenario::WITH_SERVICE,
-            false if pace && rate && time_limit => Scenario::WITHOUT_LEADER,
-            _ => return Scenario::Mixed,
-        };
-        Scenario::draw(seed, deck, kinds)
+        let Drawn { rate, pace, time_limit, behaviour, .. } = self.drawn;
+        if !pace {
+            return Scenario::Mixed;
+        }
+        match Scenario::draw(seed, behaviour.deck(self.workload.may_need_a_leader()), kinds) {
+            Scenario::FewOperations if !(rate && time_limit) => Scenario::Mixed,
+            // Two nodes have no bridge.
+            Scenario::RestartingBridge if !self.drawn.nodes && self.fixed.nodes < 3 => Scenario::Mixed,
+            scenario => scenario,
+        }
     }
 }
 
@@ -222,6 +228,13 @@ impl Choices {
                 operations: 2.0..=10.0,
                 latencies: &[0, 10, 100],
             },
+            Scenario::Restarts | Scenario::Losses => Self {
+                nodes: &[2, 3, 3, 5],
+                clients_per_node: &[2, 3, 6],
+                seconds: &[4, 6, 12],
+                operations: 80.0..=400.0,
+                latencies: &[1, 10, 10, 30],
+            },
             Scenario::Takeovers => Self {
                 nodes: &[3, 3, 5],
                 clients_per_node: &[1, 2],
@@ -230,14 +243,14 @@ impl Choices {
                 latencies: &[1, 10, 30],
             },
             Scenario::LateCopies => Self {
-                nodes: &[3],
+                nodes: MOSTLY_THREE,
                 clients_per_node: &[3, 6],
                 seconds: &[12],
                 operations: 90.0..=270.0,
                 latencies: &[10, 30],
             },
             Scenario::Handover => Self {
-                nodes: &[3],
+                nodes: MOSTLY_THREE,
                 clients_per_node: &[6],
                 seconds: &[3],
                 operations: 100.0..=250.0,
@@ -251,21 +264,21 @@ impl Choices {
                 latencies: &[0, 10],
             },
             Scenario::RestartingBridge => Self {
-                nodes: &[3],
+                nodes: MOSTLY_THREE,
                 clients_per_node: &[2, 3],
                 seconds: &[4, 6],
                 operations: 40.0..=100.0,
                 latencies: &[30, 100, 100],
             },
             Scenario::StaleLeader => Self {
-                nodes: &[3],
+                nodes: &[2, 2, 3, 3, 3],
                 clients_per_node: &[3, 6],
-                seconds: &[6, 12],
-                operations: 200.0..=400.0,
-                latencies: &[10, 30, 100],
+                seconds: &[3, 6, 12],
+                operations: 200.0..=600.0,
+                latencies: &[1, 10, 30, 100],
             },
             Scenario::ClockJumps => Self {
-                nodes: &[3],
+                nodes: &[2, 3, 3],
                 clients_per_node: &[2, 6],
                 seconds: &[6],
                 operations: 400.0..=600.0,

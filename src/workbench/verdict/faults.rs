@@ -9,6 +9,9 @@ use crate::workbench::world::{World, is_served};
 /// Maximum losses of files in a report. The latest are listed.
 const LOSSES_MAX: usize = 5;
 
+/// Maximum errors of refused writes that a sentence quotes.
+const ERRORS_MAX: usize = 3;
+
 /// Time after the last fault from which a test without a served request gets a note.
 const RECOVERY_MAX: Duration = Duration::from_secs(10);
 
@@ -30,6 +33,27 @@ pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
         )
     };
     world.refusals().iter().map(describe).collect()
+}
+
+/// Describes the writes at the end of a search, if no node has accepted one.
+pub(super) fn refused_writes(world: &World) -> Option<String> {
+    let writes = world.refused_writes();
+    let (first, last) = (writes.first()?, writes.last()?);
+
+    // The followers have one error, and the leader can have another one.
+    let mut last_round = Vec::from_iter(&writes[writes.len().saturating_sub(world.settings().nodes)..]);
+    last_round.dedup_by(|one, other| one.outcome == other.outcome);
+    let errors = last_round.iter().take(ERRORS_MAX).map(|write| match &write.outcome {
+        Outcome::Fail(error) | Outcome::Info(error) => format!("n{} responded with {error}", write.node),
+        _ => format!("n{} did not respond", write.node),
+    });
+    Some(format!(
+        "no node accepted a write from {} to {}, although no fault was active; to its last `{}`, {}",
+        Seconds(first.interval.invoked),
+        Seconds(last.interval.completed),
+        last.operation.f,
+        Vec::from_iter(errors).join("; "),
+    ))
 }
 
 /// Returns a note if the cluster refused all requests for long after its last fault.

@@ -26,6 +26,10 @@ impl Results {
         if self.failure.is_none() {
             self.reasons.extend(self.reason_of_checker(checked).filter(|_| !are_values_late));
             self.reasons.extend(self.reasons_of_counts());
+            // Any other failure says more, and can be the cause of the refusals.
+            if reason::verdict(&self.reasons, purpose) != Verdict::Invalid {
+                self.judge_last_writes(world);
+            }
             self.reasons.extend(self.reasons_of_machine(world));
         }
         if reason::verdict(&self.reasons, purpose) == Verdict::Valid {
@@ -53,6 +57,18 @@ impl Results {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));
             self.notes.extend(effects::unreached_traffic(world));
+        }
+    }
+
+    /// Adds the reason that no node has accepted a write, unless virtual time can be the cause.
+    fn judge_last_writes(&mut self, world: &World) {
+        let Some(first) = world.refused_writes().first() else { return };
+        let excuse = silence::excuse(world, first.interval.invoked).or_else(|| silence::thread_excuse(world));
+        if let Some(excuse) = excuse {
+            self.excuse.get_or_insert(excuse);
+        } else {
+            self.stuck.extend(faults::refused_writes(world));
+            self.reasons.insert(0, Reason::NoRecovery);
         }
     }
 

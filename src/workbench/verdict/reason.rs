@@ -13,7 +13,7 @@ pub(crate) enum Reason {
     ProtocolError,
     /// A node stopped responding.
     Unresponsive,
-    /// A node served no request after the faults.
+    /// A node served no request after the faults, or no node accepted a write.
     NoRecovery,
     /// Each operation of this kind failed with error 10. It is the cause of a [`NoSuccess`](Self::NoSuccess).
     Unsupported(&'static str),

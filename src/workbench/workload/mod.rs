@@ -42,9 +42,11 @@ pub mod queue;
 mod reads_and_writes;
 mod rpc;
 pub mod rw_register;
+mod transaction_generator;
 mod transactions;
 pub mod unique_ids;
 mod untested;
+mod writes;
 
 pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
@@ -53,6 +55,7 @@ pub use self::contract::{
 pub(crate) use self::contract::{CompletedTest, Foreign, Headline, UnknownCause};
 use self::properties::Properties;
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
+pub(crate) use self::writes::generate_writes;
 use crate::workbench::environment::settings::Settings;
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};

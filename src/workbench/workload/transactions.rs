@@ -1,19 +1,13 @@
-//! Shared parts of `txn-list-append` and `txn-rw-register`: the generator, the client and the report.
+//! Shared parts of `txn-list-append` and `txn-rw-register`: the client and the report.
 
 use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::contract::{
-    Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Headline, Picture, Step,
-    UnknownCause,
-};
-use super::key_pool::KeyPool;
+use super::contract::{Client, Detail, Fact, Finding, Headline, Picture, Step, UnknownCause};
 use super::pictures;
-use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::{MalformedReply, Reply, RequestBody, Rpc};
 use crate::json::text::excerpt;
-use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::isolation::{self, Cycle, IsolationResults, Member};
 use crate::workbench::checker::models::{Anomaly, Model};
@@ -22,26 +16,13 @@ use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, Outcome};
+use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::text::format::counted;
 
 pub(super) const TXN: &str = "txn";
 
 /// Number of keys in use at a time, as in Maelstrom.
-const KEYS: usize = 10;
-
-/// Number of keys that a final transaction reads.
-const FINAL_READS: usize = 8;
-
-/// Maximum attempts of a final transaction.
-const FINAL_ATTEMPTS: u32 = 3;
-
-/// How long an idle client waits before it looks for a final read again.
-const FINAL_PAUSE: Duration = Duration::from_millis(100);
-
-/// While clients take turns: how often a client looks whether it is its turn, and when it stops waiting for another one.
-const TURN_PAUSE: Duration = Duration::from_millis(5);
-const TURN_MAX: Duration = Duration::from_secs(1);
+pub(super) const KEYS: usize = 10;
 
 /// Maximum anomalies with a picture.
 const PICTURES_MAX: usize = 5;
@@ -53,147 +34,6 @@ pub(super) const ERRORS: &[(ErrorCode, &str)] = &[(ErrorCode::TXN_CONFLICT, "the
 pub(super) enum Values {
     Registers,
     Lists,
-}
-
-/// Generates transactions, with as many reads as writes. No value is written to a key twice.
-#[derive(Debug)]
-pub(super) struct TransactionGenerator {
-    /// The name of a write: `append` or `w`.
-    write: &'static str,
-    max_length: usize,
-    keys: KeyPool,
-    /// The final reads that have not succeeded and are not in progress. `None` before the final phase.
-    queued_reads: Option<Vec<FinalRead>>,
-    /// The final read that each client has in progress.
-    running_reads: Vec<Option<FinalRead>>,
-    /// Attempts that each client has left for a successful final read of its own node.
-    attempts_left: Vec<u32>,
-    /// When the final transaction that each client has in progress began.
-    began: Vec<Option<Instant>>,
-    /// Whether a node has refused a final transaction. Then the clients take turns, so that they cannot abort each other.
-    takes_turns: bool,
-    /// When the turns end, so that many slow clients still have time for their transactions.
-    turns_end: Option<Instant>,
-}
-
-/// A transaction of the final phase.
-#[derive(Clone, Debug)]
-struct FinalRead {
-    keys: Vec<i64>,
-    attempts: u32,
-}
-
-impl TransactionGenerator {
-    pub(super) fn new(write: &'static str, settings: &Settings) -> Self {
-        let writes_max =
-            if settings.transactions.zipf_writes { None } else { Some(settings.max_writes_per_key) };
-        Self {
-            write,
-            max_length: settings.max_txn_length.max(1),
-            keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), writes_max),
-            queued_reads: None,
-            running_reads: vec![None; settings.workers],
-            attempts_left: vec![FINAL_ATTEMPTS; settings.workers],
-            began: vec![None; settings.workers],
-            takes_turns: false,
-            turns_end: None,
-        }
-    }
-
-    /// Whether a client has to wait before its next final transaction. Clients that need a success come first.
-    fn must_yield(&self, client: usize, now: Instant) -> bool {
-        if !self.takes_turns {
-            return false;
-        }
-
-        let is_running = self.began.iter().flatten().any(|&began| now - began < TURN_MAX);
-        let mut others = self.attempts_left.iter().zip(&self.began);
-        let is_needed =
-            self.attempts_left[client] == 0 && others.any(|(&left, began)| left > 0 && began.is_none());
-        is_running || is_needed
-    }
-
-    /// Returns the next final transaction of a client, if there is one.
-    fn next_final(&mut self, client: usize) -> Option<Operation> {
-        let key_count = self.keys.count();
-        if let Some(mut read) = self.queued_reads.get_or_insert_with(|| final_reads(key_count)).pop() {
-            let operation = reads(&read.keys);
-            read.attempts += 1;
-            self.running_reads[client] = Some(read);
-            return Some(operation);
-        }
-
-        self.attempts_left[client] = self.attempts_left[client].checked_sub(1)?;
-        Some(reads(&(0..key_count).rev().take(FINAL_READS).collect::<Vec<_>>()))
-    }
-
-    fn micro_op(&mut self, rng: &mut fastrand::Rng) -> Data {
-        match self.keys.draw(rng) {
-            (key, Some(value)) => Data::List(vec![self.write.into(), key.into(), value.into()]),
-            (key, None) => read(key),
-        }
-    }
-}
-
-fn read(key: i64) -> Data {
-    Data::List(vec!["r".into(), key.into(), Data::Null])
-}
-
-fn reads(keys: &[i64]) -> Operation {
-    Operation::new(TXN, Data::List(keys.iter().copied().map(read).collect()))
-}
-
-/// Returns final reads for all keys. The read of the lowest keys is the last one.
-fn final_reads(key_count: i64) -> Vec<FinalRead> {
-    let keys: Vec<i64> = (0..key_count).collect();
-    keys.chunks(FINAL_READS).rev().map(|keys| FinalRead { keys: keys.to_vec(), attempts: 0 }).collect()
-}
-
-impl Generator for TransactionGenerator {
-    fn next(&mut self, _: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        let length = cx.rng.usize(1..=self.max_length);
-        let micro_ops = (0..length).map(|_| self.micro_op(cx.rng)).collect();
-        Operation::new(TXN, Data::List(micro_ops))
-    }
-
-    fn completed(&mut self, client: usize, invocation: &Invocation) {
-        let is_ok = invocation.outcome.completion() == Completion::Ok;
-        if invocation.is_final && is_ok {
-            self.attempts_left[client] = 0;
-        }
-        self.began[client] = None;
-        self.takes_turns |= invocation.is_final && matches!(invocation.outcome, Outcome::Fail(_));
-
-        if let Some(read) = self.running_reads.get_mut(client).and_then(Option::take)
-            && !is_ok
-            && read.attempts < FINAL_ATTEMPTS
-            && let Some(queued) = &mut self.queued_reads
-        {
-            queued.push(read);
-        }
-    }
-
-    /// Reads all keys, to check the last acknowledged writes. Each client does at least one read of its node.
-    fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
-        let turns_end = *self.turns_end.get_or_insert(cx.now + FINAL_PHASE / 2);
-        if cx.now < turns_end && self.must_yield(client, cx.now) {
-            return FinalStep::Wait(TURN_PAUSE);
-        }
-        if let Some(operation) = self.next_final(client) {
-            self.began[client] = Some(cx.now);
-            return FinalStep::Do(operation);
-        }
-
-        // Wait, because the transaction of another client can fail and need another attempt.
-        if self.running_reads.iter().any(Option::is_some) {
-            return FinalStep::Wait(FINAL_PAUSE);
-        }
-        FinalStep::Done
-    }
-
-    fn probe(&mut self, _: usize, _: &mut GeneratorContext<'_>) -> Operation {
-        reads(&[0])
-    }
 }
 
 /// Sends a transaction. The response has the same micro-operations in any order, and the values of the reads.
@@ -252,7 +92,7 @@ impl TransactionClient {
     }
 }
 
-fn is_read(micro_op: &Data) -> bool {
+pub(super) fn is_read(micro_op: &Data) -> bool {
     micro_op.item(0).is_some_and(|f| f.as_text() == Some("r"))
 }
 
@@ -472,19 +312,25 @@ impl Finding for IsolationResults {
     }
 
     fn headline(&self) -> Option<Headline> {
-        let (finding, example) = self.simplest()?;
+        let (finding, _) = self.simplest()?;
         let name = finding.anomaly.name();
-        let sentence = format!("the transactions have {} of {name}", counted(finding.total, "case"));
-        Some(Headline { name, sentence, proof: example.sentences.iter().skip(1).cloned().collect() })
+        let loss = if self.lost.is_some() { "an acknowledged append is missing: " } else { "" };
+        let sentence = format!("{loss}the transactions have {} of {name}", counted(finding.total, "case"));
+        Some(Headline { name, sentence, proof: self.summary_and_proof()?.1.to_vec() })
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         let Some((_, example)) = self.simplest() else { return Vec::new() };
         let members = example.cycle.as_ref().map_or(&example.witnesses, |cycle| &cycle.members);
-        members.iter().filter_map(|member| index_of(member, history)).collect()
+        let of_loss: Vec<_> = self.lost.iter().flat_map(|lost| [&lost.writer, &lost.reader]).collect();
+        let others = members.iter().filter(|member| !of_loss.contains(member));
+        of_loss.iter().copied().chain(others).filter_map(|member| index_of(member, history)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
+        if let Some(lost) = &self.lost {
+            return Vec::from_iter(missed(&lost.reader, &lost.writer, lost.op, history, &self.names));
+        }
         let Some((finding, example)) = self.simplest() else { return Vec::new() };
         match (&example.cycle, &example.witnesses[..]) {
             (Some(cycle), _) => questions(cycle, history, &self.names),

@@ -169,6 +169,12 @@ impl World {
         self.cluster.network.has_messages_between_nodes()
     }
 
+    /// Whether one node has sent or received nearly all messages between nodes.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn has_central_node(&self) -> bool {
+        self.cluster.network.has_central_node()
+    }
+
     pub(crate) fn has_calls_to_services(&self) -> bool {
         self.cluster.network.has_calls_to_services()
     }
@@ -176,6 +182,18 @@ impl World {
     /// The last probe of each node that responded after the faults, but served no request.
     pub(crate) fn refusals(&self) -> &[usize] {
         &self.clients.progress.refusals
+    }
+
+    /// The writes at the end of the test of a search, unless a node has accepted one. The history lacks them.
+    pub(crate) fn refused_writes(&self) -> &[Invocation] {
+        self.clients.refused_writes()
+    }
+
+    /// Whether the writes at the end of the test can have changed its verdict.
+    fn depends_on_last_writes(&self) -> bool {
+        let Some(first) = self.clients.operations.last_writes().first() else { return false };
+        let mut failures = self.breaches().iter().chain(self.failure());
+        !self.refused_writes().is_empty() || failures.any(|failure| failure.at >= first.interval.invoked)
     }
 
     /// The network, for the sockets of nodes.
@@ -355,7 +373,7 @@ impl World {
 
     /// Operations so far, in the order of their invocations.
     pub fn history(&self) -> &[Invocation] {
-        &self.clients.operations.history
+        self.clients.operations.checked()
     }
 
     /// Messages so far.
@@ -495,7 +513,8 @@ impl Plan {
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
-        // Released versions can read a plan without this field.
+        // Released versions can read a plan without these fields.
+        settings.search.requires_write &= world.depends_on_last_writes();
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
         Self { workload: world.workload(), settings, operations: None }
     }

@@ -190,9 +190,14 @@ impl Plan {
             members.push(("quick_set_up", json!(true)));
         }
 
+        if settings.search.requires_write {
+            members.push(("requires_write", json!(true)));
+        }
+
         // A plan has the oldest version that can describe it.
-        let version = if members.len() > count_in_version_2 || settings.search.separation == Separation::Hosts
-        {
+        let version = if settings.search.requires_write {
+            4
+        } else if members.len() > count_in_version_2 || settings.search.separation == Separation::Hosts {
             3
         } else if members.len() > count_in_version_1 || settings.latency.spread == Distribution::Local {
             2
@@ -357,7 +362,7 @@ impl PlannedOperation {
 }
 
 /// The latest version of the format.
-const VERSION: u64 = 3;
+const VERSION: u64 = 4;
 
 /// The member that plans of all versions have.
 #[derive(Deserialize)]
@@ -396,6 +401,8 @@ struct File {
     #[serde(default)]
     requires_progress: bool,
     #[serde(default)]
+    requires_write: bool,
+    #[serde(default)]
     ordered_links: bool,
     start_seed: Option<u64>,
     pause_after_init: Option<String>,
@@ -432,6 +439,7 @@ impl File {
         };
         settings.transactions.zipf_writes = self.zipf_writes.unwrap_or_default();
         settings.search.requires_progress = self.requires_progress;
+        settings.search.requires_write = self.requires_write;
         settings.search.orders_links = self.ordered_links;
         settings.search.start_seed = self.start_seed;
         settings.search.separation = Separation::of(self.isolate, self.hosts);

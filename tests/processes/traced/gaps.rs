@@ -22,6 +22,23 @@ for line in sys.stdin:
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
 ";
 
+/// Registers on one node. It refuses a cas to every third value with error 22.
+const REFUSING_NODE: &str = "
+import json, sys
+values = {}
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message['body']
+    kind, key = body['type'], body.get('key')
+    reply = dict(type=kind + '_ok', in_reply_to=body['msg_id'])
+    if kind == 'read': reply['value'] = values.get(key)
+    if kind == 'write': values[key] = body['value']
+    if kind == 'cas':
+        if values.get(key) != body['from'] or body['to'] % 3 == 1: reply.update(type='error', code=22)
+        else: values[key] = body['to']
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+";
+
 const ECHO: &str = "-w echo --node-count 2 --time-limit 1";
 const BIN: &str = "--sim --bin ./node.py";
 const CLASS: &str = "grade suite.toml --submissions class";
@@ -183,6 +200,37 @@ fn each_gap_is_in_each_output_of_each_command() {
     fs::create_dir(root.join("class/b")).unwrap();
     std::os::unix::fs::symlink(interpreter().unwrap(), root.join("class/b/cat")).unwrap();
     assert_gap(root, &format!("{CLASS} --bin cat"), "a has no file cat, so the program on PATH ran");
+}
+
+#[test]
+fn a_wrong_refusal_is_one_gap_of_a_test_a_search_or_a_grade() {
+    let root = &numbered_folder();
+    fs::create_dir_all(root).unwrap();
+    let Some(_) = python(&root.join("node.py"), REFUSING_NODE) else { return };
+    let flags = "-w lin-kv --node-count 1 --concurrency 2 --rate 100 --time-limit 2";
+    let test = format!("test {flags} --seed 1 {BIN}");
+    assert_gap(root, &test, "wrong refusal: c");
+    assert!(stdout(root, &test, "", 0).contains("Everything looks good"));
+    for file in ["history.jsonl", "history.edn"] {
+        let checked = stdout(root, &format!("check -w lin-kv store/latest/{file}"), "", 0);
+        assert!(checked.contains("not verified: wrong refusal: "), "{checked}");
+    }
+
+    let search = format!("explore {flags} --nemesis none --seeds 2 {BIN}");
+    for part in [1, 2] {
+        let printed = stdout(root, &search, &format!("--strict --shard {part}/2 --summary {part}.json"), 2);
+        assert_eq!(printed.matches("not verified: wrong refusal: in seed ").count(), 1, "{printed}");
+        let (_, page) = printed.trim_end().rsplit_once("; report: ").unwrap();
+        assert!(fs::read_to_string(root.join(page)).unwrap().contains("not verified: wrong refusal: c"));
+    }
+    assert_eq!(stdout(root, "merge 1.json 2.json", "--strict", 2).matches("wrong refusal").count(), 1);
+
+    write_suite(root, &format!("seeds = 2\ntest = '{flags}'"));
+    let graded = stdout(root, &format!("grade suite.toml {BIN}"), "--strict", 2);
+    assert!(graded.contains("1 of 1 passed") && graded.contains("wrong refusal: in seed "), "{graded}");
+
+    python(&root.join("node.py"), &REFUSING_NODE.replace(" or body['to'] % 3 == 1", ""));
+    stdout(root, &test, "--strict", 0);
 }
 
 #[test]

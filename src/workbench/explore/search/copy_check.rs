@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::io;
 use std::time::{Duration as RealDuration, Instant};
 
-use super::data_folder::without_faults;
+use super::first_run::without_faults;
 use super::runner::{Runner, Start, has_long_start};
 use super::starts::{COPY_DIFFERS, REACHES_MACHINE, start_seed_of_group};
 use crate::time::Duration;

@@ -4,10 +4,11 @@
 
 mod copy_check;
 mod coverage;
-mod data_folder;
 mod experiment;
 mod failures;
 mod findings;
+mod first_run;
+mod lengthen;
 mod recovery;
 mod reduce;
 mod references;
@@ -26,12 +27,13 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
-use std::{io, iter, thread};
+use std::{io, iter, mem, thread};
 
 pub(crate) use self::coverage::{Coverage, IdleNetwork};
-pub(crate) use self::data_folder::DataFolder;
 pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
+pub(crate) use self::first_run::{DataFolder, observe};
+pub(crate) use self::lengthen::with_long_faults;
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
@@ -50,7 +52,7 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -121,7 +123,7 @@ pub(crate) fn search<O: Observer>(
     if runner.driver() == Driver::Traced && options.shares_starts {
         copy_check::check(runner, &seeds.swarm, options.first_seed);
     }
-    let state = Mutex::new(State { findings, found: Vec::new(), next: 0 });
+    let state = Mutex::new(State { findings, found: Vec::new(), next: 0, has_refusal: false });
     let search = Search { runner, seeds, options, observer, started, state };
     thread::scope(|scope| {
         let others: Vec<_> = (1..options.jobs).map(|_| scope.spawn(|| search.run_seeds())).collect();
@@ -153,6 +155,8 @@ struct State<'a, S> {
     found: Vec<Found<S>>,
     /// The index in the shard of the first seed that no thread has taken.
     next: u64,
+    /// Whether a seed had a wrong refusal.
+    has_refusal: bool,
 }
 
 impl<'a, O: Observer> Search<'a, O> {
@@ -264,13 +268,16 @@ impl<'a, O: Observer> Search<'a, O> {
         // The report is written without the lock, so the seed takes its place in its group first.
         let rank = kind.as_deref().and_then(|kind| self.state().findings.failures.add(kind, seed));
         let is_new_unknown = self.state().findings.unknown.add(&run.world, &run.results);
-        let needs_report = is_new_unknown || (tried.failure.is_some() && self.reports_failure(rank));
+        let refusal = self.first_refusal(run);
+        let needs_report =
+            is_new_unknown || refusal.is_some() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
         state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.as_deref()));
+        state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());
@@ -293,6 +300,14 @@ impl<'a, O: Observer> Search<'a, O> {
         if is_new_failure {
             state.found.extend(Found::new(tried, difference, summary));
         }
+    }
+
+    /// Returns the wrong refusal of a test, unless an earlier seed had one or a seed has failed.
+    fn first_refusal<'r>(&self, run: &'r Run) -> Option<&'r Gap> {
+        let gap = run.results.wrong_refusal.as_ref()?;
+        let mut state = self.state();
+        let is_first = !mem::replace(&mut state.has_refusal, true);
+        (is_first && state.findings.failures.count() == 0).then_some(gap)
     }
 
     /// Whether a failed seed gets a report. `rank` is 1 for the first seed of its kind of failure.

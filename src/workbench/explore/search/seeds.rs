@@ -1,10 +1,11 @@
 //! The test of each seed: the settings that are fixed, and the settings that the seed draws.
 
-use super::data_folder::DataFolder;
+use super::first_run::DataFolder;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, TimeScale};
+use crate::workbench::explore::deck::Behaviour;
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 
@@ -22,6 +23,7 @@ pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
     short_stalls: false,
     quick_set_up: false,
     joins: false,
+    behaviour: Behaviour::UNKNOWN,
 };
 
 /// Makes the plan of each seed.

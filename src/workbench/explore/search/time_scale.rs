@@ -5,15 +5,13 @@ use std::io;
 
 use fastrand::Rng;
 
-use super::data_folder::without_faults;
+use super::first_run::without_faults;
 use super::runner::Runner;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::{Action, Cut, Links, PlannedFault};
 use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::Swarm;
-use crate::workbench::history::Operation;
-use crate::workbench::history::data::Data;
-use crate::workbench::workload::{GeneratorContext, Workload};
+use crate::workbench::workload::{Workload, generate_writes};
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 use crate::workbench::world::{World, is_served};
 
@@ -36,9 +34,6 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Enough clients that one is free for each write, with a timeout of 5 s.
 const CLIENTS: usize = 60;
 
-/// Number of generated operations from which the writes are taken.
-const GENERATED: usize = 1_500;
-
 /// Number of served writes whose messages show the busiest node.
 const WRITES: usize = 10;
 
@@ -49,6 +44,8 @@ pub(crate) struct Waits {
     pub(crate) start: Duration,
     /// From a partition of the busiest node, if the other nodes served one.
     pub(crate) failover: Option<Duration>,
+    /// The busiest node, if the other nodes served no write without it, and how long they had.
+    pub(crate) irreplaceable: Option<(usize, Duration)>,
 }
 
 impl Waits {
@@ -72,8 +69,9 @@ impl Waits {
         let times = || served(&world, Instant::START, None).take(WRITES);
         let (Some(first), Some(last)) = (times().min(), times().max()) else { return Ok(Self::default()) };
         let start = first - world.started();
-        let Some(leader) = busiest(&world, first, last).filter(|_| settings.nodes >= NODES) else {
-            return Ok(Self { start, failover: None });
+        let can_fail_over = settings.nodes >= NODES && world.has_messages_between_nodes();
+        let (true, Some(leader)) = (can_fail_over, busiest(&world, first, last)) else {
+            return Ok(Self { start, ..Self::default() });
         };
 
         let others = settings.node_numbers().filter(|&node| node != leader).collect();
@@ -85,7 +83,11 @@ impl Waits {
             let began = world.faults().first()?.from;
             served(world, began, Some(leader)).min().map(|at| at - began).filter(|&wait| wait < FAILOVER_MAX)
         };
-        Ok(Self { start, failover: failover(&run(settings, &|world| failover(world).is_some())?) })
+        let world = run(settings, &|world| failover(world).is_some())?;
+        let failover = failover(&world);
+        // A test that a node has ended has not waited long enough.
+        let has_waited = failover.is_none() && world.failure().is_none() && !world.is_abandoned();
+        Ok(Self { start, failover, irreplaceable: has_waited.then_some((leader, FAILOVER_MAX)) })
     }
 
     pub(crate) fn time_scale(self) -> TimeScale {
@@ -101,22 +103,11 @@ impl Waits {
 /// Returns writes at equal intervals, for the clients in turn. A read may need no leader.
 fn writes(workload: &dyn Workload, settings: &Settings) -> Vec<PlannedOperation> {
     let (mut generator, mut rng) = (workload.generator(settings), Rng::with_seed(0));
-    let workers = || (0..settings.workers).cycle();
-    let generated = workers().take(GENERATED).map(|process| {
-        generator.next(process, &mut GeneratorContext { rng: &mut rng, now: Instant::START, process })
-    });
-    let planned = generated.filter(is_write).zip(workers()).zip(0..);
+    let writes = generate_writes(&mut *generator, settings.workers, &mut rng);
+    let planned = writes.zip((0..settings.workers).cycle()).zip(0..);
     planned
         .map(|((operation, worker), index)| PlannedOperation { at: INTERVAL * index, worker, operation })
         .collect()
-}
-
-fn is_write(operation: &Operation) -> bool {
-    let is_read = |step: &Data| step.item(0).is_some_and(|kind| kind.as_text() == Some("r"));
-    match operation.f {
-        "txn" => !operation.value.items().all(|step| is_read(&step)),
-        kind => matches!(kind, "write" | "send"),
-    }
 }
 
 /// Returns when the writes ended that began from a time on, and that a node has served.
@@ -128,11 +119,13 @@ fn served(world: &World, from: Instant, except: Option<usize>) -> impl Iterator<
         .map(|write| write.interval.completed)
 }
 
-/// Returns the node that sent most messages to other nodes between two times, if a node sent one.
+/// Returns the node that sent and received most messages in a period, apart from its responses to clients.
 fn busiest(world: &World, from: Instant, to: Instant) -> Option<usize> {
     let mut counts = BTreeMap::<usize, usize>::new();
     for entry in world.journal().entries().iter().filter(|entry| (from..=to).contains(&entry.sent)) {
-        if let (Some(node), Some(_)) = (entry.src.node(), entry.dest.node()) {
+        // A forwarded request can keep the `src` of its client, so requests count too. Each node gets as many from clients.
+        let Some(receiver) = entry.dest.node() else { continue };
+        for node in entry.src.node().into_iter().chain([receiver]) {
             *counts.entry(node).or_default() += 1;
         }
     }
@@ -148,8 +141,11 @@ mod tests {
         for (start, failover, scale) in
             [(0, None, 1), (1_249, Some(900), 1), (10, Some(1_250), 3), (2_600, None, 5)]
         {
-            let waits =
-                Waits { start: Duration::from_millis(start), failover: failover.map(Duration::from_millis) };
+            let waits = Waits {
+                start: Duration::from_millis(start),
+                failover: failover.map(Duration::from_millis),
+                irreplaceable: None,
+            };
             assert_eq!(waits.time_scale(), TimeScale(scale), "{waits:?}");
         }
     }

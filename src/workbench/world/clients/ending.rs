@@ -154,7 +154,9 @@ impl Clients {
         }
     }
 
-    /// Ends the test, or starts its final reads. These need a leader, but no time for a recovery. Probes follow them again.
+    /// Starts the final reads or the last write, or ends the test.
+    ///
+    /// These final reads need a leader, but no time for a recovery. Probes follow them again.
     fn end_probing(&mut self, cluster: &mut Cluster) {
         let have_recovered = self.probes.unresponsive.is_empty()
             && self.probes.slow.is_empty()
@@ -162,6 +164,8 @@ impl Clients {
         let has_read = self.workers.iter().all(|worker| worker.is_done);
         if have_recovered && !has_read && reads_after_probes(self.workload, &self.settings) {
             self.start_final_phase(cluster);
+        } else if have_recovered && self.needs_last_write() {
+            self.start_writing(cluster);
         } else {
             self.phase = Phase::Done;
         }

@@ -2,6 +2,7 @@
 
 mod ending;
 mod joining;
+mod last_write;
 mod operations;
 mod probes;
 mod progress;
@@ -76,6 +77,8 @@ enum Phase {
     Final,
     /// Unresponsive nodes are probed.
     Probing,
+    /// The nodes get writes until one [accepts](last_write).
+    Writing,
     Done,
 }
 
@@ -104,6 +107,8 @@ pub(crate) enum ClientEvent {
     FinalTimeLimit,
     /// A worker probes its unresponsive node.
     Probe(usize),
+    /// A worker tries the last write.
+    Write(usize),
 }
 
 /// A worker runs one operation after another. After an indeterminate operation, it has a new process and a new client.
@@ -242,6 +247,7 @@ impl Clients {
             ClientEvent::FinalStep(worker) => self.take_final_step(cluster, worker),
             ClientEvent::FinalTimeLimit => self.reach_final_time_limit(cluster),
             ClientEvent::Probe(worker) => self.probe(cluster, worker),
+            ClientEvent::Write(worker) => self.write(cluster, worker),
         }
     }
 

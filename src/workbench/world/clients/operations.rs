@@ -19,7 +19,9 @@ pub(crate) struct Operations {
     /// Random numbers for the generator.
     pub(super) rng: Rng,
     /// The operations so far, in the order of their invocations.
-    pub(crate) history: Vec<Invocation>,
+    pub(super) history: Vec<Invocation>,
+    /// The number of operations before the [last writes](super::last_write), if these have begun.
+    closed_at: Option<usize>,
     /// The outcome that an operation has while it is open. The next operation reuses its memory.
     pub(super) unfinished: Option<Outcome>,
     /// Length of the history at the start of the final phase, or 0.
@@ -44,12 +46,27 @@ impl Operations {
             generator,
             rng,
             history: Vec::new(),
+            closed_at: None,
             unfinished: None,
             phase_start: 0,
             values: 0,
             cut_short: None,
             lists: BTreeMap::new(),
         }
+    }
+
+    /// The operations for checkers and reports.
+    pub(crate) fn checked(&self) -> &[Invocation] {
+        &self.history[..self.closed_at.unwrap_or(self.history.len())]
+    }
+
+    pub(crate) fn last_writes(&self) -> &[Invocation] {
+        &self.history[self.checked().len()..]
+    }
+
+    /// Leaves all further operations out of the [checked](Self::checked) ones.
+    pub(super) const fn close_history(&mut self) {
+        self.closed_at = Some(self.history.len());
     }
 
     pub(super) fn operation(&self, invocation: usize) -> &Operation {

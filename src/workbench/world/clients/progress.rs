@@ -11,7 +11,16 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 /// Minimum time between two probes of a node. Later, it is a quarter of the time since the first probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
+/// Returns the pause before the next probe, this long after the first one.
+pub(super) fn pause_after(waited: Duration) -> Duration {
+    (waited / 4).max(PROBE_PAUSE)
+}
+
 impl Clients {
+    pub(super) fn progress_timeout(&self) -> Duration {
+        self.settings.stretched(PROGRESS_TIMEOUT * self.settings.search.time_scale.0)
+    }
+
     /// Sends probes to each node, unless it has served its latest request, and that came after the faults.
     ///
     /// Returns whether no node needs a probe.
@@ -56,11 +65,12 @@ impl Clients {
         if probe.is_none_or(|probe| is_served(&self.operations.history[probe])) {
             return Duration::ZERO;
         }
-        Duration::from_micros((now - self.progress.started).as_micros() / 4).max(PROBE_PAUSE)
+        pause_after(now - self.progress.started)
     }
 
     /// Sends another probe, unless the node has served one or its time is over. Returns whether all nodes are done.
     pub(super) fn check_progress(&mut self, cluster: &mut Cluster, worker: usize) -> bool {
+        let timeout = self.progress_timeout();
         let progress = &mut self.progress;
         let Some(index) = progress.waiting.iter().position(|&(other, _)| other == worker) else {
             return false;
@@ -77,8 +87,7 @@ impl Clients {
                 is_by_node && earlier.operation.f == probe.operation.f && is_served(earlier)
             });
             let is_excused = !has_timed_out && (refers_to_leader || !has_served_earlier);
-            let is_late = probe.interval.invoked - progress.started
-                >= self.settings.stretched(PROGRESS_TIMEOUT * self.settings.search.time_scale.0);
+            let is_late = probe.interval.invoked - progress.started >= timeout;
 
             if is_served(probe) || is_excused || is_late {
                 if has_timed_out && !cluster.end_if_flooded(probe.node) {

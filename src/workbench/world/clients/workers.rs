@@ -97,12 +97,14 @@ impl Clients {
             operation,
             interval: Interval { invoked: cluster.now, completed: Instant::END },
             outcome: unfinished.take().unwrap_or_else(|| Outcome::Info("the test ended".into())),
-            is_final: matches!(self.phase, Phase::Final | Phase::Probing),
-            is_probe: self.phase == Phase::Probing,
+            is_final: matches!(self.phase, Phase::Final | Phase::Probing | Phase::Writing),
+            is_probe: matches!(self.phase, Phase::Probing | Phase::Writing),
             error: None,
         });
 
-        cluster.journal.events.invoke(cluster.now, invocation);
+        if self.phase != Phase::Writing {
+            cluster.journal.events.invoke(cluster.now, invocation);
+        }
         self.take_step(cluster, worker, invocation, step);
     }
 
@@ -133,7 +135,9 @@ impl Clients {
     ) {
         let is_indeterminate = outcome.completion() == Completion::Info;
         self.operations.complete(worker, invocation, outcome, cluster.now);
-        cluster.journal.events.complete(cluster.now, invocation);
+        if self.phase != Phase::Writing {
+            cluster.journal.events.complete(cluster.now, invocation);
+        }
         if is_indeterminate {
             self.replace_client(cluster, worker);
         }
@@ -163,6 +167,7 @@ impl Clients {
             Phase::Probing => {
                 cluster.schedule(now + self.probe_pause(worker, now).max(TICK), ClientEvent::Probe(worker));
             }
+            Phase::Writing => self.end_write(cluster, worker),
             Phase::Ending => self.end_phase_if_idle(cluster),
             Phase::Starting | Phase::Recovering | Phase::Done => {}
         }

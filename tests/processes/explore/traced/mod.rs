@@ -3,5 +3,6 @@
 mod copies;
 mod durable_nodes;
 mod fit;
+mod recovery;
 mod reduction;
 mod search;

@@ -1,4 +1,4 @@
-//! Finds out whether a program writes to its data folder.
+//! Finds out what the nodes do: whether they write files, send messages to peers, or call services.
 
 use std::path::Path;
 use std::{fs, io};
@@ -8,6 +8,7 @@ use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
+use crate::workbench::explore::deck::{Behaviour, Peers};
 use crate::workbench::world::World;
 
 /// Whether the nodes left files in their data folders.
@@ -18,17 +19,39 @@ pub(crate) enum DataFolder {
     Unchecked,
 }
 
-impl DataFolder {
-    /// Runs a short test without faults. It is the same for all seeds and shards, so that they agree on the result.
-    pub(crate) fn check(runner: &Runner<'_>, swarm: &Swarm) -> io::Result<Self> {
-        if !runner.driver().has_processes() {
-            return Ok(Self::Unchecked);
-        }
+/// Runs a short test without faults, and fits the scenarios of the swarm to it.
+///
+/// The test is the same for all seeds and shards, so that they agree on the result.
+pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<DataFolder> {
+    let mut settings = without_faults(runner.driver(), &swarm.fixed);
+    // The test waits for a slow election.
+    settings.search.requires_write = swarm.fixed.search.requires_write;
+    let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
 
-        let settings = without_faults(runner.driver(), &swarm.fixed);
-        let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
+    let data_folder = if runner.driver().has_processes() {
         let output = runner.run_processes(&mut world, Start::New, &|_| true)?.complete()?;
-        Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
+        if has_files(&output.data()) { DataFolder::Used } else { DataFolder::Empty }
+    } else {
+        runner.drive(&mut world, Start::New);
+        DataFolder::Unchecked
+    };
+
+    swarm.drawn.behaviour = Behaviour {
+        writes_files: data_folder != DataFolder::Empty,
+        calls_services: world.has_calls_to_services(),
+        peers: peers(&world),
+    };
+    Ok(data_folder)
+}
+
+fn peers(world: &World) -> Peers {
+    // Each of two nodes takes part in all messages.
+    if world.settings().nodes > 2 && world.has_central_node() {
+        Peers::WithLeader
+    } else if world.has_messages_between_nodes() || world.waits().has_connected_nodes {
+        Peers::Equal
+    } else {
+        Peers::Unused
     }
 }
 

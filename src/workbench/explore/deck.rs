@@ -1,0 +1,76 @@
+//! Selects the scenarios of a search by what its nodes do.
+
+use crate::workbench::environment::scenario::Scenario::{
+    self, ClockJumps, Contention, EvenSplit, ExpiredCalls, FewOperations, Handover, LateCopies, Losses,
+    Mixed, RestartingBridge, Restarts, StaleLeader, Takeovers,
+};
+
+/// What the nodes did in a test without faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Behaviour {
+    pub(crate) writes_files: bool,
+    pub(crate) calls_services: bool,
+    pub(crate) peers: Peers,
+}
+
+/// The messages between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands observe nodes"))]
+pub(crate) enum Peers {
+    Unused,
+    /// One node sends or receives nearly all of them.
+    WithLeader,
+    Equal,
+}
+
+impl Behaviour {
+    /// Nodes that no test has observed can do anything.
+    pub(crate) const UNKNOWN: Self = Self { writes_files: true, calls_services: true, peers: Peers::Equal };
+
+    /// Returns the scenarios of consecutive seeds. `must_agree` says that the nodes need one order of all writes.
+    pub(super) fn deck(self, must_agree: bool) -> Vec<Scenario> {
+        let mut counts = match (self.peers, must_agree) {
+            (Peers::Unused, _) => vec![(Mixed, 4), (Contention, 2)],
+            // Gossip.
+            (_, false) => vec![(Mixed, 4), (Losses, 1), (Contention, 1)],
+            (Peers::WithLeader, true) => vec![
+                (Mixed, 3),
+                (Losses, 1),
+                (Takeovers, 4),
+                (LateCopies, 5),
+                (Handover, 3),
+                (EvenSplit, 2),
+                (RestartingBridge, 4),
+                (StaleLeader, 2),
+                (ClockJumps, 1),
+            ],
+            // Owners of keys, a commit in two phases, or quorums.
+            (Peers::Equal, true) => vec![
+                (Mixed, 3),
+                (Losses, 3),
+                (Contention, 2),
+                (ExpiredCalls, 1),
+                (Takeovers, 1),
+                (LateCopies, 1),
+                (EvenSplit, 1),
+                (RestartingBridge, 1),
+                (StaleLeader, 1),
+            ],
+        };
+        if self.calls_services {
+            counts.extend([(Contention, 1), (ExpiredCalls, 2)]);
+        }
+        if self.calls_services && must_agree {
+            // A service can hold a lease.
+            counts.extend([(StaleLeader, 1), (ClockJumps, 1)]);
+        }
+        if self.writes_files {
+            counts.push((Restarts, 3));
+        }
+        // Other nodes have too little to check after few operations.
+        if !must_agree {
+            counts.push((FewOperations, 3));
+        }
+        counts.into_iter().flat_map(|(scenario, seeds)| std::iter::repeat_n(scenario, seeds)).collect()
+    }
+}

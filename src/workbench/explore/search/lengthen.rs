@@ -1,0 +1,120 @@
+//! Makes the faults of a reduced plan long again, so that the saved plan also fails with other timers in the node.
+
+use std::time::{Duration as RealDuration, Instant};
+
+use super::recovery::run_with_long_recovery;
+use super::runner::Runner;
+use crate::time::Duration;
+use crate::workbench::environment::fault::PlannedFault;
+use crate::workbench::explore::signature;
+use crate::workbench::world::plan::Plan;
+
+/// The lengths to try, in milliseconds. After a longer fault, a mended node could miss the timeout of a client.
+const LENGTHS: [u64; 3] = [4_000, 1_500, 500];
+
+/// Real time for all tests. A plan with many faults keeps its first ones short.
+const TIME_MAX: RealDuration = RealDuration::from_secs(10);
+
+/// Returns the plan with each fault as long as it can be, while the test still has this failure.
+///
+/// In real time, where a test can fail by chance and takes many seconds, the plan stays as it is.
+pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &str) -> Plan {
+    let mut plan = reduced.clone();
+    if !runner.driver().is_virtual() {
+        return plan;
+    }
+
+    let started = Instant::now();
+    let has_time = || started.elapsed() < TIME_MAX && !runner.is_stopped();
+    let still_fails = |plan: &Plan| {
+        if !has_time() || plan.settings.check().is_err() {
+            return false;
+        }
+        let run = runner.run_for_report(plan.clone(), &has_time);
+        // An abandoned run proves nothing, so the time is checked last.
+        signature(&run.results).as_deref() == Some(failure)
+            && run_with_long_recovery(runner, &run, &has_time).is_none()
+            && has_time()
+    };
+
+    let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
+    for index in (0..plan.settings.planned_faults.len()).rev() {
+        if let Some(earlier) = with_earlier_start(&plan, index).filter(still_fails) {
+            plan = earlier;
+        }
+        let mut longer = lengths.into_iter().filter_map(|length| with_length(&plan, index, length));
+        if let Some(longer) = longer.find(still_fails) {
+            plan = longer;
+        }
+    }
+    plan
+}
+
+/// Begins a fault of the network with the operation before it, whose messages a quicker node sends earlier.
+fn with_earlier_start(plan: &Plan, index: usize) -> Option<Plan> {
+    let mut earlier = plan.clone();
+    let fault = &mut earlier.settings.planned_faults[index];
+    fault.action.links()?;
+    let starts = plan.operations.iter().flatten().map(|operation| operation.at);
+    let at = starts.filter(|&at| at < fault.at).max()?;
+
+    fault.lasts = fault.lasts.map(|lasts| lasts + (fault.at - at));
+    fault.at = at;
+    Some(earlier)
+}
+
+/// Inserts time before the end of a fault, so that all events keep their order. Returns `None` if it has this length.
+fn with_length(plan: &Plan, index: usize, length: Duration) -> Option<Plan> {
+    let PlannedFault { at, lasts, .. } = plan.settings.planned_faults[index];
+    let end = lasts.map_or(plan.settings.time_limit, |lasts| at + lasts).min(plan.settings.time_limit);
+    if end >= at + length {
+        return None;
+    }
+
+    let moved = |time: Duration| if time < end { time } else { time + (at + length - end) };
+    let mut longer = plan.clone();
+    longer.settings.time_limit = moved(plan.settings.time_limit);
+    for operation in longer.operations.iter_mut().flatten() {
+        operation.at = moved(operation.at);
+    }
+    for fault in &mut longer.settings.planned_faults {
+        fault.lasts = fault.lasts.map(|lasts| moved(fault.at + lasts) - moved(fault.at));
+        fault.at = moved(fault.at);
+    }
+    Some(longer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan() -> Plan {
+        let text = r#"{"workload": "g-set", "time_limit": "3s",
+            "faults": ["partition n0|n1 at 1s for 0.5s", "pause n2 at 0s for 2s", "kill n1 at 2s"],
+            "operations": [{"at": "0.5s", "worker": 0, "f": "read"}, {"at": "1.5s", "worker": 0, "f": "read"}]}"#;
+        Plan::from_json(text).unwrap()
+    }
+
+    fn faults(plan: &Plan) -> Vec<String> {
+        plan.settings.planned_faults.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_longer_fault_keeps_the_order_of_all_events() {
+        let longer = with_length(&plan(), 0, Duration::from_millis(1_500)).unwrap();
+        assert_eq!(
+            faults(&longer),
+            ["partition n0|n1 at 1s for 1.5s", "pause n2 at 0s for 3s", "kill n1 at 3s"]
+        );
+        let starts = longer.operations.iter().flatten().map(|operation| operation.at.as_micros());
+        assert_eq!(Vec::from_iter(starts), [500_000, 2_500_000]);
+        assert_eq!(longer.settings.time_limit, Duration::from_secs(4));
+        assert!(with_length(&plan(), 2, Duration::from_secs(1)).is_none());
+    }
+
+    #[test]
+    fn only_a_fault_of_the_network_begins_earlier() {
+        assert_eq!(faults(&with_earlier_start(&plan(), 0).unwrap())[0], "partition n0|n1 at 0.5s for 1s");
+        assert!(with_earlier_start(&plan(), 2).is_none());
+    }
+}
