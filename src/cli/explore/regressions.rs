@@ -62,7 +62,7 @@ pub(super) fn run(
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
-        findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_seed(tried.seed, None)));
+        findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
         findings.gaps.extend(output.program.gap_of_saved(&file));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;

@@ -13,8 +13,10 @@ pub(super) enum Signature<'a> {
     /// A node ended the test or violated the protocol.
     Failure(&'a FailureKind),
     Unresponsive,
-    /// A node served no request after the faults.
+    /// A node served no request after the faults, or no node accepted a write.
     Stuck,
+    /// No node served a request in the whole test.
+    NeverServed,
     /// Each operation of this kind failed with error 10.
     Unsupported(&'a str),
     /// No final operation of this kind succeeded on a node.
@@ -49,7 +51,8 @@ impl<'a> Signature<'a> {
             Reason::Ended(_) => Self::Failure(&results.failure.as_ref()?.kind),
             Reason::ProtocolError => Self::Failure(&results.breaches.first()?.kind),
             Reason::Unresponsive => Self::Unresponsive,
-            Reason::NoRecovery => Self::Stuck,
+            Reason::NoRecovery if results.has_served => Self::Stuck,
+            Reason::NoRecovery => Self::NeverServed,
             Reason::Unsupported(kind) => Self::Unsupported(kind),
             Reason::Unread(kind) => Self::Unread(kind),
             Reason::Anomaly => Self::from_finding(results),
@@ -85,6 +88,7 @@ impl fmt::Display for Signature<'_> {
         match self {
             Self::Failure(kind) => write_failure(kind, f),
             Self::Unresponsive => f.write_str("unresponsive node"),
+            Self::NeverServed => f.write_str("no request was served"),
             Self::Stuck => f.write_str("no recovery"),
             Self::Unsupported(operation) => write!(f, "{operation} is not supported"),
             Self::Unread(operation) => write!(f, "no final {operation} succeeded on a node"),

@@ -163,11 +163,14 @@ pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
     (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())
 }
 
+/// The effect that a history of reads lacks.
+pub(super) const A_WRITE: &str = "a write";
+
 /// Describes the history if its clients only read or dequeue.
 fn any_write(history: &[Invocation]) -> Option<String> {
     let f = history.first()?.operation.f;
     let is_only_kind = matches!(f, READ | "dequeue") && history.iter().all(|other| other.operation.f == f);
-    is_only_kind.then(|| format!("a write; each operation is a {f}"))
+    is_only_kind.then(|| format!("{A_WRITE}; each operation is a {f}"))
 }
 
 /// Describes the reads if all have one result, although writes succeeded between them.

@@ -1,8 +1,10 @@
 //! What the faults of a test did to files, and whether the nodes recovered from them.
 
+use std::collections::BTreeMap;
+
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::nemesis::{DiskEffect, Window};
-use crate::workbench::history::Outcome;
+use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::world::{World, is_served};
 
@@ -10,7 +12,7 @@ use crate::workbench::world::{World, is_served};
 const LOSSES_MAX: usize = 5;
 
 /// Maximum errors of refused writes that a sentence quotes.
-const ERRORS_MAX: usize = 3;
+const ERRORS_MAX: usize = 5;
 
 /// Time after the last fault from which a test without a served request gets a note.
 const RECOVERY_MAX: Duration = Duration::from_secs(10);
@@ -35,25 +37,48 @@ pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
     world.refusals().iter().map(describe).collect()
 }
 
+pub(super) fn has_served(world: &World) -> bool {
+    // An `assign` of `kafka` can succeed without a request.
+    world.history().iter().any(|invocation| is_served(invocation) && invocation.operation.f != "assign")
+}
+
 /// Describes the writes at the end of a search, if no node has accepted one.
 pub(super) fn refused_writes(world: &World) -> Option<String> {
     let writes = world.refused_writes();
     let (first, last) = (writes.first()?, writes.last()?);
 
-    // The followers have one error, and the leader can have another one.
-    let mut last_round = Vec::from_iter(&writes[writes.len().saturating_sub(world.settings().nodes)..]);
-    last_round.dedup_by(|one, other| one.outcome == other.outcome);
-    let errors = last_round.iter().take(ERRORS_MAX).map(|write| match &write.outcome {
-        Outcome::Fail(error) | Outcome::Info(error) => format!("n{} responded with {error}", write.node),
-        _ => format!("n{} did not respond", write.node),
-    });
-    Some(format!(
-        "no node accepted a write from {} to {}, although no fault was active; to its last `{}`, {}",
-        Seconds(first.interval.invoked),
-        Seconds(last.interval.completed),
-        last.operation.f,
-        Vec::from_iter(errors).join("; "),
-    ))
+    let until = Seconds(last.interval.completed);
+    let finding = if has_served(world) {
+        format!(
+            "no node accepted a write from {} to {until}, although no fault was active",
+            Seconds(first.interval.invoked)
+        )
+    } else {
+        format!("no node served a request in {until}, although no fault was active at the end")
+    };
+
+    let nodes = world.settings().nodes;
+    let errors = describe_errors(&writes[writes.len().saturating_sub(nodes)..]);
+    let hint =
+        if nodes == 1 && !has_served(world) { ". If the program needs peers, pass --node-count" } else { "" };
+    Some(format!("{finding}; the last `{}` got {errors}{hint}", last.operation.f))
+}
+
+/// Lists the distinct errors with their nodes. The followers have one error, and the leader can have another one.
+fn describe_errors(writes: &[Invocation]) -> String {
+    let mut nodes_by_error = BTreeMap::<&str, Vec<String>>::new();
+    for write in writes {
+        let error = match &write.outcome {
+            Outcome::Fail(error) | Outcome::Info(error) => error,
+            _ => "no response",
+        };
+        nodes_by_error.entry(error).or_default().push(format!("n{}", write.node));
+    }
+    let errors = nodes_by_error
+        .iter()
+        .take(ERRORS_MAX)
+        .map(|(error, nodes)| format!("{error} ({})", nodes.join(", ")));
+    errors.collect::<Vec<_>>().join("; ")
 }
 
 /// Returns a note if the cluster refused all requests for long after its last fault.

@@ -61,17 +61,17 @@ pub(crate) enum Gap {
 }
 
 impl Gap {
-    /// Returns the gap that the error responses of a valid history show.
+    /// Returns the gap that the error responses of a valid history show, or the note that it is unknown.
     pub(super) fn of_refusals(
         history: &[Invocation],
         workload: &dyn Workload,
         settings: &Settings,
         names: &Names,
-    ) -> Option<Self> {
+    ) -> Result<Option<Self>, String> {
         if !matches!(workload.properties().form, Form::Registers) {
-            return None;
+            return Ok(None);
         }
-        lin_kv::wrong_refusal(history, settings, names).map(Self::WrongRefusal)
+        Ok(lin_kv::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
     }
 
     /// Adds the seed and the report to a wrong refusal, for an output that covers several tests.
@@ -79,6 +79,12 @@ impl Gap {
         let Self::WrongRefusal(description) = self else { return self.clone() };
         let report = report.map(|page| format!("; report: {page}")).unwrap_or_default();
         Self::WrongRefusal(format!("in seed {seed}, {description}{report}"))
+    }
+
+    /// Adds the file of a saved plan to a wrong refusal.
+    pub(crate) fn in_plan(&self, file: &str) -> Self {
+        let Self::WrongRefusal(description) = self else { return self.clone() };
+        Self::WrongRefusal(format!("in the saved plan {file}, {description}"))
     }
 
     pub(crate) const fn is_wrong_refusal(&self) -> bool {
@@ -176,16 +182,17 @@ impl Gaps {
     }
 
     pub(crate) fn add(&mut self, gap: Gap) {
-        let is_further_refusal = gap.is_wrong_refusal() && self.iter().any(Gap::is_wrong_refusal);
-        if !is_further_refusal && !self.contains(&gap) {
+        if !self.contains(&gap) {
             self.0.push(gap);
         }
     }
 
-    /// Whether a gap is among these, also as a recorded one.
+    /// Whether a gap is among these, also as a recorded one, or as another wrong refusal.
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
         let sentence = gap.to_string();
-        self.iter().any(|other| other.to_string() == sentence)
+        self.iter().any(|other| {
+            other.to_string() == sentence || (other.is_wrong_refusal() && gap.is_wrong_refusal())
+        })
     }
 
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&Gap) -> bool) {

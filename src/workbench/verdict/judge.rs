@@ -68,6 +68,9 @@ impl Results {
             self.excuse.get_or_insert(excuse);
         } else {
             self.stuck.extend(faults::refused_writes(world));
+            // No fault excuses the earlier failures of such nodes.
+            self.stats.without_success.clear();
+            self.reasons.retain(|reason| !matches!(reason, Reason::NotObserved(_)));
             self.reasons.insert(0, Reason::NoRecovery);
         }
     }

@@ -115,6 +115,8 @@ pub struct Results {
     pub(crate) reasons: Vec<Reason>,
     /// Nodes that served no request after the faults, as sentences.
     stuck: Vec<String>,
+    /// Whether a node has served any request of the history.
+    pub(crate) has_served: bool,
     /// What files lost in the power losses of an invalid test, as sentences.
     losses: Vec<String>,
     /// A power loss that could not be applied, as a sentence.
@@ -242,7 +244,10 @@ impl Judgement {
         }
         let wrong_refusal = if verdict == Verdict::Valid {
             notes.extend(evidence::never_observed(history));
-            Gap::of_refusals(history, workload, settings, &names)
+            Gap::of_refusals(history, workload, settings, &names).unwrap_or_else(|note| {
+                notes.push(note);
+                None
+            })
         } else {
             None
         };
@@ -268,8 +273,9 @@ impl Judgement {
         }
         let names = Arc::new(names.clone());
         let finding = workload.check_with_names(history, &self.settings, &names);
-        let wrong_refusal =
-            self.wrong_refusal.and_then(|_| Gap::of_refusals(history, workload, &self.settings, &names));
+        let wrong_refusal = self
+            .wrong_refusal
+            .and_then(|_| Gap::of_refusals(history, workload, &self.settings, &names).ok()?);
         Self { finding, names, wrong_refusal, ..self }
     }
 
@@ -454,6 +460,10 @@ impl Results {
         let settings = world.settings();
         let Judgement { verdict, finding, stats, mut notes, names, workload, wrong_refusal, .. } = judgement;
         notes.extend(world.left_out());
+        if settings.search.requires_write {
+            // The history lacks the last write.
+            notes.retain(|note| unobserved_effect(note).as_deref() != Some(evidence::A_WRITE));
+        }
 
         let mut results = Self {
             verdict,
@@ -483,6 +493,7 @@ impl Results {
             cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
             reasons: Vec::new(),
+            has_served: faults::has_served(world),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
             unapplied: faults::unapplied_power_loss(world),

@@ -394,7 +394,15 @@ impl Finding for IsolationResults {
         };
 
         // The anomaly of the first sentence comes first.
-        let leading = draw(first.anomaly, example, &self.names).or_else(|| draw_any(first));
+        let leading = match &self.lost {
+            Some(lost) => Some(pictures::transactions::draw_with_meaning(
+                first.anomaly,
+                "an acknowledged append is missing",
+                &[lost.writer.clone(), lost.reader.clone()],
+                &self.names,
+            )),
+            None => draw(first.anomaly, example, &self.names).or_else(|| draw_any(first)),
+        };
         let others = self.forbidden().filter(|finding| finding.anomaly != first.anomaly).filter_map(draw_any);
         leading.into_iter().chain(others).take(PICTURES_MAX).collect()
     }

@@ -13,7 +13,7 @@ use crate::workbench::checker::transactions::{Action, Transaction, Transactions,
 /// Maximum appends that are examined. Each one takes a pass over the history.
 const SUSPECTS_MAX: usize = 8;
 
-/// Up to this time after an append, a single read without it counts as a stale read.
+/// Up to this time after an append, a read without it counts as a stale read.
 const STALENESS_MAX: Duration = Duration::from_secs(5);
 
 /// An acknowledged append that is missing from a later read, and from all reads after that one.
@@ -100,9 +100,7 @@ fn proof_of_loss(history: &Transactions, element: u32) -> Option<Read<'_>> {
         return None;
     }
 
-    let (first, last) = (without.first()?, without.last()?);
-    let is_lasting = first.index != last.index
-        || last.transaction.interval.invoked.saturating_since(since) > STALENESS_MAX;
+    let is_lasting = without.last()?.transaction.interval.invoked.saturating_since(since) > STALENESS_MAX;
     let with_newer = without.iter().position(|read| first_newer(history, element, read).is_some());
     Some(without.swap_remove(with_newer.or(is_lasting.then_some(0))?))
 }
@@ -123,6 +121,8 @@ fn first_newer(history: &Transactions, lost: u32, read: &Read<'_>) -> Option<usi
     let acknowledged = writer_of(history, lost)?.interval.completed;
     read.elements.iter().position(|&element| {
         writer_of(history, element).is_some_and(|writer| writer.interval.invoked > acknowledged)
+            // A transaction also sees its own append in a stale snapshot.
+            && history.versions[element as usize].writer != read.index
     })
 }
 
@@ -147,9 +147,7 @@ fn consequence(anomaly: Anomaly, example: &Example) -> String {
         cycle.steps.iter().filter(|step| !matches!(step.kind, "process" | "realtime")).count() == 1
     });
     if repeats_loss {
-        format!(
-            "this counts as {anomaly}, because the checker orders an append after each list that lacks it"
-        )
+        format!("this counts as {anomaly}")
     } else {
         format!("this counts as {}", example.sentences.join("; "))
     }
@@ -173,15 +171,15 @@ mod tests {
             "41 was acknowledged and is missing from key 9: c0 at 0.000 s appended it, then c2 at 0.004 s read [42], \
              which has the newer 42; no later read has 41"
         );
-        assert!(sentences[2].starts_with("this counts as G0-realtime, "), "{sentences:?}");
+        assert!(sentences[2].starts_with("this counts as G0-realtime"), "{sentences:?}");
     }
 
     #[test]
     fn a_loss_is_found_behind_other_anomalies() {
         for (history, anomaly) in [
-            (&["0-1: w 9 41", "2-3: r 9", "4-5: r 9"][..], "G-single-item-realtime"),
+            (&["0-1: w 9 41", "2-3: r 9", "9000-9001: r 9"][..], "G-single-item-realtime"),
             (&["0-1: w 9 41", "9000-9001: r 9"], "G-single-item-realtime"),
-            (&["0-1: w 8 1, w 9 41", "2-3: r 8 1, r 9", "4-5: r 9"], "read skew"),
+            (&["0-1: w 8 1, w 9 41", "2-3: r 8 1, r 9", "9000-9001: r 9"], "read skew"),
             (&["0-1: w 9 41", "2-3: r 9 41", "4-5: w 9 42", "6-7: r 9 42"], "incompatible order"),
         ] {
             let sentences = explain(history);
@@ -193,7 +191,7 @@ mod tests {
     #[test]
     fn a_late_unacknowledged_or_unrelated_append_does_not_lead() {
         for (history, start) in [
-            (&["0-1: w 9 41", "2-3: r 9"][..], "stale read"),
+            (&["0-1: w 9 41", "2-3: r 9", "4-5: r 9"][..], "stale read"),
             (&["0-1: w 9 41", "2-3: r 9", "4-5: r 9", "6-7: r 9 41"], "stale read"),
             (&["0-1: w 9 41", "2-3: w 9 42", "4-5: r 9 42", "6-7: r 9 42 41"], "write cycle"),
             (&["0-1 info: w 9 41", "2-3: r 9 41", "4-5: w 9 42", "6-7: r 9 42"], "incompatible order"),

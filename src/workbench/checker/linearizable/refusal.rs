@@ -4,7 +4,7 @@
 
 use super::by_key;
 use super::operation::{Action, RegisterOperation};
-use super::search::{Misfit, Search, SearchEnd};
+use super::search::{Search, SearchEnd};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Names;
 
@@ -15,28 +15,38 @@ const STEPS_PER_OPERATION: u64 = 50;
 #[derive(Debug)]
 pub(crate) struct Contradiction {
     pub(crate) refusal: RegisterOperation,
-    /// A write of the value that the key had, or an operation that has no place in an order with the refusal.
+    /// An operation that shows the value of the key, or an operation that has no place in an order with the refusal.
     evidence: Option<RegisterOperation>,
 }
+
+/// The search of this key has reached its limit, and no other key has a contradiction.
+#[derive(Debug)]
+pub(crate) struct UncheckedKey(pub(crate) i64);
 
 /// Returns a wrong refusal of a history that is linearizable without its refusals.
 ///
 /// Each refusal is a failed operation. A cas states that the value is not `from`, which is also true of a key without a
-/// value. A read states its value. The keys share `steps`, and a key whose search reaches its limit has no contradiction.
+/// value. A read states its value. The keys share `steps`.
 pub(crate) fn find(
     initial: Option<i64>,
     operations: &[RegisterOperation],
     refusals: &[RegisterOperation],
     steps: u64,
-) -> Option<Contradiction> {
+) -> Result<Option<Contradiction>, UncheckedKey> {
     let total = (operations.len() + refusals.len()) as u64;
     let mut keys = by_key(operations);
-    by_key(refusals).into_iter().find_map(|(key, mut refusals)| {
+    let mut result = Ok(None);
+    for (key, mut refusals) in by_key(refusals) {
         let operations = keys.remove(&key).unwrap_or_default();
         let steps = (steps / total + STEPS_PER_OPERATION) * (operations.len() + refusals.len()) as u64;
         refusals.sort_by_key(|refusal| refusal.completed());
-        find_in_key(initial, &operations, &refusals, steps)
-    })
+        match find_in_key(initial, &operations, &refusals, steps) {
+            Ok(None) => {}
+            Ok(found) => return Ok(found),
+            Err(unchecked) => result = Err(unchecked),
+        }
+    }
+    result
 }
 
 /// `refusals` are in the order of their responses.
@@ -45,27 +55,55 @@ fn find_in_key(
     operations: &[&RegisterOperation],
     refusals: &[&RegisterOperation],
     steps: u64,
-) -> Option<Contradiction> {
+) -> Result<Option<Contradiction>, UncheckedKey> {
+    // No operation removes a key, so this needs no search.
+    let showing = operations.iter().filter(|operation| value_after(operation).is_some());
+    if let Some(first) = showing.clone().min_by_key(|operation| operation.completed())
+        && let Some(refusal) =
+            refusals.iter().find(|refusal| refusal.action == Action::Read(None) && precedes(first, refusal))
+    {
+        return Ok(Some(Contradiction { refusal: **refusal, evidence: Some(**first) }));
+    }
+
     let search = |count| Search::with_refusals(operations, &refusals[..count], initial, steps).run();
-    let SearchEnd::Stuck(mut misfit) = search(refusals.len()) else { return None };
+    let mut misfit = match search(refusals.len()) {
+        SearchEnd::Linearizable => return Ok(None),
+        SearchEnd::Stuck(misfit) => misfit,
+        SearchEnd::LimitReached => return Err(UncheckedKey(refusals[0].key)),
+    };
 
     // A refusal can force an order that only a later operation contradicts. Bisection finds that refusal.
     let (mut fitting, mut stuck) = (0, refusals.len());
-    while misfit.operation.completion == Completion::Ok && fitting + 1 < stuck {
+    while fitting + 1 < stuck {
         let middle = usize::midpoint(fitting, stuck);
         match search(middle) {
-            SearchEnd::Linearizable => fitting = middle,
             SearchEnd::Stuck(earlier) => (stuck, misfit) = (middle, earlier),
-            SearchEnd::LimitReached => return None,
+            SearchEnd::Linearizable | SearchEnd::LimitReached => fitting = middle,
         }
     }
 
-    let Misfit { operation, order, .. } = misfit;
-    Some(if operation.completion == Completion::Ok {
-        Contradiction { refusal: *refusals[stuck - 1], evidence: Some(operation) }
+    let refusal = *refusals[stuck - 1];
+    let evidence = if misfit.operation.completion == Completion::Ok {
+        Some(misfit.operation)
     } else {
-        Contradiction { refusal: operation, evidence: order.into_iter().rfind(RegisterOperation::can_write) }
-    })
+        let earlier =
+            showing.filter(|other| value_after(other) == refusal.needs() && precedes(other, &refusal));
+        earlier.max_by_key(|other| other.completed()).map(|other| **other)
+    };
+    Ok(Some(Contradiction { refusal, evidence }))
+}
+
+/// Returns the value that a successful operation has written or read.
+fn value_after(operation: &RegisterOperation) -> Option<i64> {
+    match operation.action {
+        _ if operation.completion != Completion::Ok => None,
+        Action::Read(value) => value,
+        Action::Write(to) | Action::Cas { to, .. } => Some(to),
+    }
+}
+
+fn precedes(first: &RegisterOperation, second: &RegisterOperation) -> bool {
+    first.interval.completed < second.interval.invoked
 }
 
 impl Contradiction {
@@ -84,7 +122,7 @@ impl Contradiction {
         let refusal = RegisterOperation { completion: Completion::Ok, ..refusal };
         let refused = refusal.describe_as(&format!("got {error}"), names, evidence.as_slice());
         let key = names.value(refusal.key);
-        let sentence = format!("{refused}, although by the other results key {key} had {truth}");
+        let sentence = format!("{refused}, but the other results show that key {key} had {truth}");
         match evidence {
             Some(evidence) => format!("{sentence}: {}", evidence.describe_among(names, &[refusal])),
             None => sentence,
@@ -152,14 +190,15 @@ mod tests {
                 continue;
             }
 
-            if let Some(Contradiction { refusal, .. }) = find(initial, &operations, &refusals, STEPS) {
+            if let Some(Contradiction { refusal, .. }) = find(initial, &operations, &refusals, STEPS).unwrap()
+            {
                 history.retain(|other| !refusals.contains(other) || other.completed() <= refusal.completed());
                 assert!(refusals.contains(&refusal) && !has_order(&history, initial), "{history:?}");
                 wrong += 1;
             } else {
                 assert!(has_order(&history, initial), "{history:?}");
                 let [operations, refusals] = [&operations, &refusals].map(Vec::from_iter);
-                assert!(find_in_key(initial, &operations, &refusals, rng.u64(0..20)).is_none());
+                assert!(!matches!(find_in_key(initial, &operations, &refusals, rng.u64(0..20)), Ok(Some(_))));
                 right += 1;
             }
         }
@@ -174,11 +213,17 @@ mod tests {
             operation(Action::Read(Some(1)), Completion::Ok, 8, 9),
         ];
         let refusals = [mismatch(1, 0), mismatch(1, 5), mismatch(3, 6)];
-        assert!(find(None, &operations[..2], &refusals, STEPS).is_none());
+        assert!(find(None, &operations[..2], &refusals, STEPS).unwrap().is_none());
+        let [all, refused] = [&operations, &refusals].map(Vec::from_iter);
+        assert!(matches!(find_in_key(None, &all, &refused, 1), Err(UncheckedKey(0))));
         assert_eq!(
-            find(None, &operations, &refusals, STEPS).unwrap().explain(&Names::default()),
-            "c1 got error 22 for a cas from 1 to 9 (0.005 s), although by the other results key 0 had the value 1: \
+            find(None, &operations, &refusals, STEPS).unwrap().unwrap().explain(&Names::default()),
+            "c1 got error 22 for a cas from 1 to 9 (0.005 s), but the other results show that key 0 had the value 1: \
              c1 read 1 (0.008 s to 0.009 s)"
         );
+
+        // The second refusal is right, although the order that the first one forces has no place for it.
+        let refusals = [mismatch(1, 5), mismatch(2, 6)];
+        assert_eq!(find(None, &operations, &refusals, STEPS).unwrap().unwrap().refusal, refusals[0]);
     }
 }

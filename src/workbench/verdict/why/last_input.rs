@@ -2,7 +2,7 @@
 
 use super::calls::header;
 use super::evidence::Evidence;
-use super::reason::Why;
+use super::reason::{NO_DUPLICATES, Why};
 use crate::time::{Duration, Instant};
 use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::environment::journal::Address;
@@ -34,7 +34,8 @@ pub(super) fn duplicate(evidence: &Evidence<'_>, failure: &Failure) -> Option<Wh
 
     let [first, again] = evidence.times([duplicate.received[0], again]);
     let sentence = format!(
-        "the network delivered {} from {} to {node} twice, at {first} and at {again}, just before {node} failed",
+        "the network delivered {} from {} to {node} twice, at {first} and at {again}, just before {node} failed. \
+         {NO_DUPLICATES}",
         header(duplicate).kind,
         duplicate.src,
     );

@@ -34,6 +34,10 @@ pub(super) const AWAIT_SUCCESS: &str =
 pub(super) const APPLY_ONCE: &str =
     "a call can take effect twice: give each write an id, and apply each id once";
 
+/// Follows each cause that is a duplicate.
+pub(super) const NO_DUPLICATES: &str = "Maelstrom never duplicates a message: to omit this fault, choose faults without \
+     `duplicate`, such as `--nemesis partition`";
+
 impl Why {
     pub(super) fn new(sentence: String, messages: &[&Entry], operations: &[usize]) -> Self {
         let messages = messages.iter().map(|entry| entry.id).collect();
@@ -42,11 +46,7 @@ impl Why {
 
     /// Marks a duplicate as the cause, and adds that a node for Maelstrom need not tolerate it.
     pub(super) fn caused_by_duplicate(self) -> Self {
-        let sentence = format!(
-            "{}. Maelstrom never duplicates a message: to omit this fault, choose faults without `duplicate`, such as \
-             `--nemesis partition`",
-            self.sentence
-        );
+        let sentence = format!("{}. {NO_DUPLICATES}", self.sentence);
         Self { sentence, remedy: Some(APPLY_ONCE), is_duplicate: true, ..self }
     }
 

@@ -159,8 +159,10 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
         let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
         // Several writes can have the same arguments.
         let earlier = alike.iter().filter(|(_, request)| request.id < message.id);
-        let &(write, request) =
-            earlier.max_by_key(|(_, request)| [request.src, request.dest].contains(&message.src))?;
+        let &(write, request) = earlier.max_by_key(|&&(write, request)| {
+            let is_open = message.sent <= world.history()[write].interval.completed;
+            ([request.src, request.dest].contains(&message.src), is_open)
+        })?;
         if header(message).in_reply_to.is_some() || is_replication(world, message) {
             return None;
         }

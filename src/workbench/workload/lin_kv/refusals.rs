@@ -11,10 +11,17 @@ use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
 const STEPS_MAX: u64 = 5_000_000;
 
 /// Describes a refusal that contradicts the other results of a linearizable history.
-pub(crate) fn wrong_refusal(history: &[Invocation], settings: &Settings, names: &Names) -> Option<String> {
+///
+/// # Errors
+/// The note that the check has reached its limit.
+pub(crate) fn wrong_refusal(
+    history: &[Invocation],
+    settings: &Settings,
+    names: &Names,
+) -> Result<Option<String>, String> {
     let mut refusals: Vec<_> = history.iter().filter_map(statement).collect();
     if refusals.is_empty() {
-        return None;
+        return Ok(None);
     }
 
     let (operations, initial) = operations_and_initial(history, settings);
@@ -22,7 +29,13 @@ pub(crate) fn wrong_refusal(history: &[Invocation], settings: &Settings, names: 
         // The history does not show whether a key with the initial value or with nil exists.
         refusals.retain(|refusal| refusal.needs().is_some_and(|from| from != Names::NIL));
     }
-    Some(refusal::find(initial, &operations, &refusals, STEPS_MAX)?.explain(names))
+    match refusal::find(initial, &operations, &refusals, STEPS_MAX) {
+        Ok(found) => Ok(found.map(|contradiction| contradiction.explain(names))),
+        Err(refusal::UncheckedKey(key)) => Err(format!(
+            "errors 20 and 22 for key {} are not fully checked: the search reached its limit",
+            names.value(key)
+        )),
+    }
 }
 
 /// Returns a refusal in the form that [`refusal::find`] takes.
@@ -81,7 +94,8 @@ mod tests {
                  {{:process 0 :type :fail :f :{f} :value {value} :error {error}}}"
             );
             let recorded = read_all(file.as_bytes(), &LinKv, Limits::default()).unwrap();
-            let found = wrong_refusal(&recorded.histories[0].1, &Settings::default(), &recorded.names);
+            let found =
+                wrong_refusal(&recorded.histories[0].1, &Settings::default(), &recorded.names).unwrap();
             assert_eq!(found.is_some(), is_wrong, "{file}: {found:?}");
         }
     }

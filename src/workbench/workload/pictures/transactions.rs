@@ -20,11 +20,21 @@ const LINE_MAX: usize = 45;
 const OPS_MAX: usize = 300;
 
 pub(crate) fn draw(anomaly: Anomaly, members: &[Member], names: &Names) -> Picture {
+    draw_with_meaning(anomaly, meaning(anomaly), members, names)
+}
+
+/// Like [`draw`], with another text after the name of the anomaly.
+pub(crate) fn draw_with_meaning(
+    anomaly: Anomaly,
+    meaning: impl std::fmt::Display,
+    members: &[Member],
+    names: &Names,
+) -> Picture {
     let mut members: Vec<_> = members.iter().collect();
     members.sort_by_key(|member| member.interval.invoked);
     members.dedup();
 
-    let title = format!("{anomaly}: {}", meaning(anomaly));
+    let title = format!("{anomaly}: {meaning}");
     let title = wrap(&title, " ");
     let row = |member: &Member| {
         let ops = beginning(&member.ops.join(",  "), OPS_MAX).into_owned();
