@@ -879,6 +879,23 @@ fn an_exchange_without_a_response_to_init_ends_at_the_timeout() {
     assert_invalid(&outcome, "within 10 seconds");
 }
 
+#[test]
+fn the_failure_of_a_node_names_its_held_greeting() {
+    let node = |place: usize, _: usize| -> Script {
+        Box::new(move |_, init| {
+            let hello = json!({"src": "n0", "dest": "n1", "body": {"type": "hello"}});
+            let mut error = plain(init);
+            error["body"]["type"] = "error".into();
+            if place == 0 {
+                vec![send(&hello), (Duration::from_secs(2), error.to_string())]
+            } else {
+                Vec::new()
+            }
+        })
+    };
+    assert_invalid(&run("echo", settings(2, 3, 5.0, 1), node), "its message to n1 is held until n1 responds");
+}
+
 /// The first greeting is held until its receiver has written its own.
 #[test]
 fn a_node_that_has_written_to_a_peer_gets_its_messages_during_init() {

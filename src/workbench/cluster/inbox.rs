@@ -139,6 +139,16 @@ impl<E> Cluster<E> {
         }
     }
 
+    /// Returns a remark for the failure of a node that can have waited for the response to a held message.
+    pub(super) fn describe_held_greeting(&self, node: usize) -> Option<String> {
+        self.nodes.get(node)?.pending_init?;
+        let is_holding = |peer: &Node| peer.held.iter().any(|held| held.src == Address::Node(node));
+        let peer = self.nodes.iter().position(is_holding)?;
+        Some(format!(
+            "; unlike in Maelstrom, its message to n{peer} is held until n{peer} responds to `init` or writes to a peer"
+        ))
+    }
+
     /// Stops holding the messages of nodes, if there are any.
     ///
     /// A node can wait for its peers before it responds to `init`, as in Maelstrom. But some programs cannot handle a message

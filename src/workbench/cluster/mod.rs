@@ -275,10 +275,11 @@ impl<E> Cluster<E> {
     }
 
     /// Ends the test because of a node, unless the test has ended.
-    pub(crate) fn fail(&mut self, node: usize, kind: FailureKind, reason: String, line: Option<&[u8]>) {
+    pub(crate) fn fail(&mut self, node: usize, kind: FailureKind, mut reason: String, line: Option<&[u8]>) {
         if self.failure.is_some() {
             return;
         }
+        reason.extend(self.describe_held_greeting(node));
         self.failure = Some(Failure {
             node,
             at: self.now,

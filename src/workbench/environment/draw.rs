@@ -194,7 +194,8 @@ impl Draw<'_> {
     /// Draws all links, or those from one node to some others.
     fn links(&mut self) -> Links {
         let may_be_all = self.options.scenario != Scenario::Handover;
-        if !self.options.varies_faults || self.nodes.len() < 2 || (may_be_all && self.rng.bool()) {
+        let must_be_all = !self.options.varies_faults || self.options.scenario == Scenario::Losses;
+        if must_be_all || self.nodes.len() < 2 || (may_be_all && self.rng.bool()) {
             return Links::All;
         }
 
@@ -211,7 +212,7 @@ impl Draw<'_> {
         match self.options.scenario {
             // Some messages have to arrive, and others not.
             Scenario::Handover => self.one_of([0.3, 0.6]),
-            Scenario::Losses => self.one_of([0.1, 0.3]),
+            Scenario::Losses => self.one_of([0.1, 0.15, 0.2]),
             _ if self.options.varies_faults => self.one_of(RATES),
             _ => RATE,
         }
@@ -267,15 +268,17 @@ impl Pace {
             (Scenario::Takeovers, Fault::Partition) => (&[600, 600, 1_500, 4_000], &[0]),
             (Scenario::Takeovers, Fault::Duplicate) => (&[2_000, whole_test], &[0]),
             (Scenario::LateCopies, Fault::Partition) => (&[2_000], &[500]),
-            (Scenario::LateCopies, _) | (Scenario::FewOperations, Fault::Partition) => (&[whole_test], &[0]),
+            (Scenario::LateCopies | Scenario::Losses, _) | (Scenario::FewOperations, Fault::Partition) => {
+                (&[whole_test], &[0])
+            }
             (Scenario::Handover, Fault::Partition) => (&[1_500], &[2_000]),
             (Scenario::Handover, Fault::Reorder) => (&[300], &[0]),
-            (Scenario::Handover | Scenario::Losses, _) => (&[1_000], &[0]),
+            (Scenario::Handover, _) => (&[1_000], &[0]),
             (Scenario::EvenSplit | Scenario::RestartingBridge, Fault::Partition) => {
                 (&[4_000, whole_test], &[1_000])
             }
             (Scenario::RestartingBridge, _) => (&[2, 100], &[200, 400]),
-            (Scenario::Restarts, _) => (&[2, 2, 100, 600], &[400, 1_000]),
+            (Scenario::Restarts, _) => (&[2, 2, 100, 600], &[400, 1_000, 2_000]),
             (Scenario::ExpiredCalls, Fault::Pause) => (&[3_000], &[500]),
             (Scenario::ExpiredCalls, _) => (&[600], &[100]),
             (Scenario::StaleLeader, Fault::Pause) => (&[1_500, 3_000], &[1_000]),

@@ -477,6 +477,21 @@ mod tests {
     }
 
     #[test]
+    #[cfg(all(unix, feature = "cli"))]
+    fn a_central_node_takes_part_in_nearly_all_messages() {
+        let has_central_node = |links: &[(usize, usize)]| {
+            let mut network = Network::new(0, Latency::LOCAL, 3);
+            for &(sender, receiver) in links {
+                network.send_at(None, Address::Node(sender), Address::Node(receiver));
+            }
+            network.has_central_node()
+        };
+        assert!(has_central_node(&[[(1, 0), (2, 1)].repeat(3), vec![(0, 2)]].concat()));
+        assert!(!has_central_node(&[(0, 1), (1, 2), (2, 0)]));
+        assert!(!has_central_node(&[(0, 0)]));
+    }
+
+    #[test]
     fn each_message_has_its_own_random_decisions() {
         // Known outputs of `SplitMix64` for the seeds 0 and 1234567.
         assert_eq!([mix(0), mix(1_234_567)], [0xe220_a839_7b1d_cdaf, 6_457_827_717_110_365_317]);

@@ -30,6 +30,10 @@ impl Behaviour {
     /// Returns the scenarios of consecutive seeds. `must_agree` says that the nodes need one order of all writes.
     pub(super) fn deck(self, must_agree: bool) -> Vec<Scenario> {
         let mut counts = match (self.peers, must_agree) {
+            // A service can hold a lease.
+            (Peers::Unused, true) if self.calls_services => {
+                vec![(Mixed, 4), (Contention, 2), (StaleLeader, 1), (ClockJumps, 1)]
+            }
             (Peers::Unused, _) => vec![(Mixed, 4), (Contention, 2)],
             // Gossip.
             (_, false) => vec![(Mixed, 4), (Losses, 1), (Contention, 1)],
@@ -47,27 +51,25 @@ impl Behaviour {
             // Owners of keys, a commit in two phases, or quorums.
             (Peers::Equal, true) => vec![
                 (Mixed, 3),
-                (Losses, 3),
+                (Losses, 4),
                 (Contention, 2),
                 (ExpiredCalls, 1),
                 (Takeovers, 1),
                 (LateCopies, 1),
+                (Handover, 1),
                 (EvenSplit, 1),
                 (RestartingBridge, 1),
                 (StaleLeader, 1),
+                (ClockJumps, 1),
             ],
         };
         if self.calls_services {
             counts.extend([(Contention, 1), (ExpiredCalls, 2)]);
         }
-        if self.calls_services && must_agree {
-            // A service can hold a lease.
-            counts.extend([(StaleLeader, 1), (ClockJumps, 1)]);
-        }
         if self.writes_files {
             counts.push((Restarts, 3));
         }
-        // Other nodes have too little to check after few operations.
+        // With a leader, so few operations can all fail.
         if !must_agree {
             counts.push((FewOperations, 3));
         }

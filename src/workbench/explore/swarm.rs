@@ -228,12 +228,20 @@ impl Choices {
                 operations: 2.0..=10.0,
                 latencies: &[0, 10, 100],
             },
-            Scenario::Restarts | Scenario::Losses => Self {
-                nodes: &[2, 3, 3, 5],
+            Scenario::Restarts => Self {
+                nodes: &[2, 3, 3, 3, 5],
                 clients_per_node: &[2, 3, 6],
-                seconds: &[4, 6, 12],
-                operations: 80.0..=400.0,
+                seconds: &[3, 6],
+                operations: 50.0..=150.0,
                 latencies: &[1, 10, 10, 30],
+            },
+            // At a higher rate, a conflict ends most operations before their retries.
+            Scenario::Losses => Self {
+                nodes: &[2, 3, 3, 3, 4],
+                clients_per_node: &[6],
+                seconds: &[12, 24],
+                operations: 140.0..=280.0,
+                latencies: &[1, 10, 10],
             },
             Scenario::Takeovers => Self {
                 nodes: &[3, 3, 5],
@@ -273,8 +281,8 @@ impl Choices {
             Scenario::StaleLeader => Self {
                 nodes: &[2, 2, 3, 3, 3],
                 clients_per_node: &[3, 6],
-                seconds: &[3, 6, 12],
-                operations: 200.0..=600.0,
+                seconds: &[3, 6, 6],
+                operations: 200.0..=450.0,
                 latencies: &[1, 10, 30, 100],
             },
             Scenario::ClockJumps => Self {

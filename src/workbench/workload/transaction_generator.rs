@@ -180,7 +180,7 @@ impl Generator for TransactionGenerator {
         }
 
         self.takes_turns |= matches!(invocation.outcome, Outcome::Fail(_));
-        // A timeout has been a long pause.
+        // No backoff is needed after a timeout.
         reader.must_pause = !matches!(invocation.outcome, Outcome::Silence { .. });
         match read {
             Some(read) if read.failures + failures < FINAL_ATTEMPTS => {

@@ -1,4 +1,4 @@
-//! Takes writes from a generator, for the checks of a search that a read would pass without a leader.
+//! Takes writes from a generator. They show that a cluster works, because a read may need no leader.
 
 use fastrand::Rng;
 

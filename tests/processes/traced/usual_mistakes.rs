@@ -75,8 +75,12 @@ fn a_missing_lock_fails_its_task_and_its_search() {
         &["reduced in", "data race"],
     );
     for program in ["checked", "plain"] {
-        for command in ["test --plan saved", "test --last", "explore --task 3b --seeds 1 --regressions saved"]
-        {
+        for command in [
+            "test --plan saved",
+            "test --last",
+            "explore --last",
+            "explore --task 3b --seeds 1 --regressions saved",
+        ] {
             let output = run_in(root, &format!("{command} --sim --bin ./{program} -- none"), 0);
             assert_eq!(output.contains("not verified: a saved data race"), program == "plain", "{output}");
         }

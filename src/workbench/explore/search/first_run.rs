@@ -21,7 +21,7 @@ pub(crate) enum DataFolder {
 
 /// Runs a short test without faults, and fits the scenarios of the swarm to it.
 ///
-/// The test is the same for all seeds and shards, so that they agree on the result.
+/// The test is the same for all seeds and shards, so they agree if the runs of the nodes repeat.
 pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<DataFolder> {
     let mut settings = without_faults(runner.driver(), &swarm.fixed);
     // The test waits for a slow election.

@@ -5,6 +5,7 @@ use std::time::{Duration as RealDuration, Instant};
 use super::recovery::run_with_long_recovery;
 use super::runner::Runner;
 use crate::time::Duration;
+use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::explore::signature;
 use crate::workbench::world::plan::Plan;
@@ -20,14 +21,21 @@ const TIME_MAX: RealDuration = RealDuration::from_secs(10);
 /// In real time, where a test can fail by chance and takes many seconds, the plan stays as it is.
 pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &str) -> Plan {
     let mut plan = reduced.clone();
-    if !runner.driver().is_virtual() {
+    // With longer faults, a mended node can miss the required fraction of successes.
+    if !runner.driver().is_virtual() || matches!(plan.settings.availability, Availability::AtLeast(_)) {
         return plan;
     }
 
+    let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
     let started = Instant::now();
     let has_time = || started.elapsed() < TIME_MAX && !runner.is_stopped();
     let still_fails = |plan: &Plan| {
-        if !has_time() || plan.settings.check().is_err() {
+        // A fault also grows with the faults that it overlaps.
+        let is_too_long = |index| length_of(plan, index) > lengths[0].max(length_of(reduced, index));
+        if !has_time()
+            || (0..plan.settings.planned_faults.len()).any(is_too_long)
+            || plan.settings.check().is_err()
+        {
             return false;
         }
         let run = runner.run_for_report(plan.clone(), &has_time);
@@ -37,7 +45,6 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             && has_time()
     };
 
-    let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
     for index in (0..plan.settings.planned_faults.len()).rev() {
         if let Some(earlier) = with_earlier_start(&plan, index).filter(still_fails) {
             plan = earlier;
@@ -48,6 +55,12 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
         }
     }
     plan
+}
+
+fn length_of(plan: &Plan, index: usize) -> Duration {
+    let PlannedFault { at, lasts, .. } = plan.settings.planned_faults[index];
+    let rest = plan.settings.time_limit - at;
+    lasts.map_or(rest, |lasts| lasts.min(rest))
 }
 
 /// Begins a fault of the network with the operation before it, whose messages a quicker node sends earlier.
@@ -65,8 +78,8 @@ fn with_earlier_start(plan: &Plan, index: usize) -> Option<Plan> {
 
 /// Inserts time before the end of a fault, so that all events keep their order. Returns `None` if it has this length.
 fn with_length(plan: &Plan, index: usize, length: Duration) -> Option<Plan> {
-    let PlannedFault { at, lasts, .. } = plan.settings.planned_faults[index];
-    let end = lasts.map_or(plan.settings.time_limit, |lasts| at + lasts).min(plan.settings.time_limit);
+    let at = plan.settings.planned_faults[index].at;
+    let end = at + length_of(plan, index);
     if end >= at + length {
         return None;
     }
@@ -107,7 +120,7 @@ mod tests {
             ["partition n0|n1 at 1s for 1.5s", "pause n2 at 0s for 3s", "kill n1 at 3s"]
         );
         let starts = longer.operations.iter().flatten().map(|operation| operation.at.as_micros());
-        assert_eq!(Vec::from_iter(starts), [500_000, 2_500_000]);
+        assert_eq!(starts.collect::<Vec<_>>(), [500_000, 2_500_000]);
         assert_eq!(longer.settings.time_limit, Duration::from_secs(4));
         assert!(with_length(&plan(), 2, Duration::from_secs(1)).is_none());
     }

@@ -85,8 +85,11 @@ impl Waits {
         };
         let world = run(settings, &|world| failover(world).is_some())?;
         let failover = failover(&world);
-        // A test that a node has ended has not waited long enough.
-        let has_waited = failover.is_none() && world.failure().is_none() && !world.is_abandoned();
+        // A test that a node has ended has not waited long enough. Nor has one whose first election took almost as long.
+        let has_waited = failover.is_none()
+            && world.failure().is_none()
+            && !world.is_abandoned()
+            && start < FAILOVER_MAX / 2;
         Ok(Self { start, failover, irreplaceable: has_waited.then_some((leader, FAILOVER_MAX)) })
     }
 

@@ -33,9 +33,10 @@ for message in map(json.loads, sys.stdin):
     me, body = message['dest'], message['body']
     is_read = body['type'] == 'read' or all(step[0] == 'r' for step in body.get('txn', ['w']))
     is_stuck = is_restarted and not is_read
-    if body['type'] == 'init': fields, leader, started = {}, body['node_ids'][-1], time.time()
+    if body['type'] == 'init':
+        fields, leader, is_alone, started = {}, body['node_ids'][-1], len(body['node_ids']) == 1, time.time()
     elif has('forwards') and me != leader: print(json.dumps({**message, 'dest': leader}), flush=True); continue
-    elif has('no-leader') or me != leader: fields = dict(type='error', code=11, text='not the leader')
+    elif has('no-leader') or has('needs-peers') and is_alone or me != leader: fields = dict(type='error', code=11, text='not the leader')
     elif is_stuck and has('hangs'): continue
     elif is_stuck and (has('read-only') or has('late') and time.time() < started + 100):
         fields = dict(type='error', code=11, text='stale lock')
@@ -86,7 +87,7 @@ fn a_store_that_stays_read_only_fails_a_search_and_its_plan() {
 
         run_in(&root, "test --last --bin ./node.py -- read-only", 1);
         let output = run_in(&root, "test --last --bin ./node.py -- hangs", 1);
-        assert!(output.contains("n0 did not respond"), "{output}");
+        assert!(output.contains("got no response (n0)"), "{output}");
         run_in(&root, "test --last --bin ./node.py -- late", 0);
         assert!(latest_plan(&root)["version"].as_u64() < Some(4));
     }
@@ -102,8 +103,23 @@ fn a_cluster_without_a_leader_fails_with_its_error_but_followers_may_refuse() {
     let Some(root) = with_node("no-leader", STORE) else { return };
     let search = format!("{SEARCH} -w lin-kv --node-count 3 --nemesis none --time-limit 4");
     let output = run_in(&root, &format!("{search} -- no-leader"), 1);
-    assert!(output.contains("no node accepted a write") && output.contains("not the leader"), "{output}");
+    assert!(
+        output.contains("no node served a request") && output.contains("not the leader (n0, n1, n2)"),
+        "{output}"
+    );
     run_in(&root, &search, 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reduction_keeps_a_stale_lock_apart_from_a_cluster_that_never_serves() {
+    let Some(root) = with_node("needs-peers", STORE) else { return };
+    let plan = r#"{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "requires_progress": true,
+        "requires_write": true, "faults": ["kill n1 at 0.5s for 0.01s"], "operations": []}"#;
+    fs::write(root.join("plan.json"), plan).unwrap();
+    let search = "explore --plan plan.json --seeds 1 --shrink 600 --bin ./node.py -- read-only needs-peers";
+    assert!(run_in(&root, search, 1).contains("stale lock"));
+    assert_eq!(latest_plan(&root)["nodes"], 2);
 }
 
 #[test]
@@ -118,7 +134,8 @@ fn a_search_says_that_no_node_takes_over() {
 #[test]
 fn final_transactions_use_the_whole_phase() {
     let Some(root) = with_node("locked", STORE) else { return };
-    let test = "test -w txn-list-append --sim --seed 1 --node-count 1 --time-limit 1 --rate 20";
+    let test =
+        "test -w txn-list-append --sim --seed 1 --node-count 1 --concurrency 4 --time-limit 1 --rate 20";
     run_in(&root, &format!("{test} --bin ./node.py -- locked"), 0);
 }
 
