@@ -206,7 +206,7 @@ fn each_gap_is_in_each_output_of_each_command() {
 fn a_wrong_refusal_is_one_gap_of_a_test_a_search_or_a_grade() {
     let root = &numbered_folder();
     fs::create_dir_all(root).unwrap();
-    let Some(_) = python(&root.join("node.py"), REFUSING_NODE) else { return };
+    let Some(()) = python(&root.join("node.py"), REFUSING_NODE) else { return };
     let flags = "-w lin-kv --node-count 1 --concurrency 2 --rate 100 --time-limit 2";
     let test = format!("test {flags} --seed 1 {BIN}");
     assert_gap(root, &test, "wrong refusal: c");
