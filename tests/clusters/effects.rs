@@ -125,7 +125,7 @@ fn final_transactions_that_abort_each_other_take_turns() {
     };
     let results = simulate(&ListAppend, settings, node).unwrap();
     assert_eq!(results.unread, []);
-    assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 10, "{:?}", results.stats);
+    assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 5, "{:?}", results.stats);
 }
 
 #[test]

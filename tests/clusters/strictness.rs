@@ -82,6 +82,7 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
         ],
     ),
     ("Requests with `--latency`", &["latencies_follow_their_distribution"]),
+    ("Under `read-atomic`", &["a_later_append_hides_no_fractured_read"]),
     ("Timeout of a client", &["clients_time_out_after_ten_times_the_mean_latency"]),
     ("Recovery before", &["nodes_recover_longer_with_slow_messages"]),
     ("First fault", &["default_test_has_a_complete_fault"]),

@@ -328,7 +328,9 @@ pub(in crate::cli) fn complete_faults(
     // A correct node misses the required availability if it is stopped.
     let stops_nodes = has_defaults && args.job.workload.availability.is_none();
     let depends_on_files = stops_nodes || swarm.fixed.has_fault(Fault::needs_files);
-    let has_scenarios = swarm.drawn.pace && (has_defaults || !swarm.fixed.faults.is_empty());
+    // Without faults, only a leader changes the scenarios much.
+    let has_faults = has_defaults || !swarm.fixed.faults.is_empty();
+    let has_scenarios = swarm.drawn.pace && (has_faults || swarm.workload.may_need_a_leader());
     let data_folder = if has_scenarios || (depends_on_files && runner.driver().has_processes()) {
         observe(runner, swarm)?
     } else {

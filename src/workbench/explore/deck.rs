@@ -24,8 +24,9 @@ pub(crate) enum Peers {
 }
 
 impl Behaviour {
-    /// Nodes that no test has observed can do anything.
-    pub(crate) const UNKNOWN: Self = Self { writes_files: true, calls_services: true, peers: Peers::Equal };
+    /// For nodes that no test has observed. It selects the most scenarios.
+    pub(crate) const UNKNOWN: Self =
+        Self { writes_files: true, calls_services: true, peers: Peers::WithLeader };
 
     /// Returns the scenarios of consecutive seeds. `must_agree` says that the nodes need one order of all writes.
     pub(super) fn deck(self, must_agree: bool) -> Vec<Scenario> {

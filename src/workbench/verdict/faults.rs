@@ -69,7 +69,7 @@ fn describe_errors(writes: &[Invocation]) -> String {
     let mut nodes_by_error = BTreeMap::<&str, Vec<String>>::new();
     for write in writes {
         let error = match &write.outcome {
-            Outcome::Fail(error) | Outcome::Info(error) => error,
+            Outcome::Fail(error) | Outcome::Info(error) => error.trim_end_matches(": "),
             _ => "no response",
         };
         nodes_by_error.entry(error).or_default().push(format!("n{}", write.node));

@@ -4,7 +4,7 @@
 //! a cycle, with an order that never happened. The anomaly keeps its name, but its explanation begins with the loss.
 
 use super::cycle::member;
-use super::results::{Cycle, Example, IsolationResults, Member, Orders};
+use super::results::{Cycle, Example, IsolationResults, LostAppend, Orders};
 use crate::time::Duration;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::models::Anomaly;
@@ -15,17 +15,6 @@ const SUSPECTS_MAX: usize = 8;
 
 /// Up to this time after an append, a read without it counts as a stale read.
 const STALENESS_MAX: Duration = Duration::from_secs(5);
-
-/// An acknowledged append that is missing from a later read, and from all reads after that one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LostAppend {
-    pub(crate) writer: Member,
-    /// The index of the append in its transaction.
-    pub(crate) op: usize,
-    pub(crate) reader: Member,
-    /// The loss, and then how it leads to the anomaly.
-    pub(super) sentences: Vec<String>,
-}
 
 /// A successful read of a list.
 struct Read<'a> {

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use super::lost::LostAppend;
 use crate::workbench::checker::models::{Anomaly, Class, Model, Order, Refuted};
 use crate::workbench::checker::{Completion, Interval, Verdict};
 use crate::workbench::history::Names;
@@ -132,6 +131,17 @@ pub const EXAMPLES: usize = 8;
 
 /// The start of the sentence about anomalies that are not forbidden.
 pub(crate) const ALLOWED: &str = "found and allowed by the requested models: ";
+
+/// An acknowledged append that is missing from a later read, and from all reads after that one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LostAppend {
+    pub(crate) writer: Member,
+    /// The index of the append in its transaction.
+    pub(crate) op: usize,
+    pub(crate) reader: Member,
+    /// The loss, and then how it leads to the anomaly.
+    pub(super) sentences: Vec<String>,
+}
 
 impl IsolationResults {
     /// Whether an anomaly was found, forbidden or not.

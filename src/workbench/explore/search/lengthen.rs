@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn only_a_fault_of_the_network_begins_earlier() {
-        assert_eq!(faults(&with_earlier_start(&plan(), 0).unwrap())[0], "partition n0|n1 at 0.5s for 1s");
+        assert_eq!(faults(&with_earlier_start(&plan(), 0).unwrap())[0], "partition n0|n1 at 500ms for 1s");
         assert!(with_earlier_start(&plan(), 2).is_none());
     }
 }

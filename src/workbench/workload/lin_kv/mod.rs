@@ -12,7 +12,7 @@ use serde_json::json;
 
 use self::evidence::WithEvidence;
 pub(crate) use self::evidence::unread_keys;
-use self::operations::{key_and_action, register_operation};
+use self::operations::{key_and_action, operations_and_initial, register_operation};
 pub(crate) use self::refusals::wrong_refusal;
 use self::registers::Registers;
 use super::contract::{
@@ -195,27 +195,6 @@ impl Client for RegisterClient {
         }
         Step::Done(failure.outcome())
     }
-}
-
-/// Returns the operations of a history, and the value with which each register begins.
-fn operations_and_initial(
-    history: &[Invocation],
-    settings: &Settings,
-) -> (Vec<RegisterOperation>, Option<i64>) {
-    let mut operations: Vec<_> = history.iter().filter_map(register_operation).collect();
-    let mut initial = settings.initial.register;
-    if operations.iter().any(has_nil) {
-        initial = initial.or(Some(Names::NIL));
-        for operation in operations.iter_mut().filter(|operation| operation.action == Action::Read(None)) {
-            operation.action = Action::Read(Some(Names::NIL));
-        }
-    }
-    (operations, initial)
-}
-
-/// Whether an operation writes or expects nil. In such a history, a key without a value has the value nil.
-fn has_nil(operation: &RegisterOperation) -> bool {
-    operation.writes() == Some(Names::NIL) || matches!(operation.action, Action::Cas { from: Names::NIL, .. })
 }
 
 /// Maximum keys with a picture.

@@ -1,8 +1,9 @@
 //! The operations of `lin-kv` as values of a history.
 
 use crate::workbench::checker::linearizable::{Action, RegisterOperation};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
 pub(super) fn read(key: i64) -> Operation {
     Operation::new("read", Data::List(vec![key.into(), Data::Null]))
@@ -44,4 +45,25 @@ pub(super) fn register_operation(invocation: &Invocation) -> Option<RegisterOper
         interval: invocation.interval,
         completion: invocation.outcome.completion(),
     })
+}
+
+/// Returns the operations of a history, and the value with which each register begins.
+pub(super) fn operations_and_initial(
+    history: &[Invocation],
+    settings: &Settings,
+) -> (Vec<RegisterOperation>, Option<i64>) {
+    let mut operations: Vec<_> = history.iter().filter_map(register_operation).collect();
+    let mut initial = settings.initial.register;
+    if operations.iter().any(has_nil) {
+        initial = initial.or(Some(Names::NIL));
+        for operation in operations.iter_mut().filter(|operation| operation.action == Action::Read(None)) {
+            operation.action = Action::Read(Some(Names::NIL));
+        }
+    }
+    (operations, initial)
+}
+
+/// Whether an operation writes or expects nil. In such a history, a key without a value has the value nil.
+fn has_nil(operation: &RegisterOperation) -> bool {
+    operation.writes() == Some(Names::NIL) || matches!(operation.action, Action::Cas { from: Names::NIL, .. })
 }

@@ -1,7 +1,6 @@
 //! Errors 20 and 22, which state something about a key. Maelstrom ignores them, so they change no verdict.
 
-use super::operations::register_operation;
-use super::operations_and_initial;
+use super::operations::{operations_and_initial, register_operation};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::linearizable::{Action, RegisterOperation, refusal};
 use crate::workbench::environment::settings::Settings;

@@ -17,7 +17,7 @@ for line in sys.stdin:
     message = json.loads(line)
     request = message["body"]
     body = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
-    if request["type"] == "add" and "refuses" in sys.argv:
+    if request["type"] == "add" and "refuses" in sys.argv and time.time() < started + 5:
         body.update(type="error", code=11)
     elif request["type"] == "add":
         values.append(request["element"])
