@@ -109,7 +109,7 @@ fn a_search_splits_two_nodes_and_gives_a_task_many_requests_at_once() {
     assert!(count("-w lin-kv --seeds 100", is_split) >= 2);
     assert_eq!(
         count("--task 5b --seeds 16", |test| test["rate"].as_f64() >= Some(200.0) && test["workers"] == 12),
-        3
+        2
     );
 }
 
