@@ -35,7 +35,7 @@ use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
-    Coverage, DIFFERENCE, DataFolder, Findings, Found, Runner, Seeds, search,
+    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Seeds, search,
 };
 use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
@@ -149,6 +149,11 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
 
     let give_up = || {
         let seed = interrupt::running_seeds().pop().filter(|_| program.driver() == Driver::Simulated)?;
+        if seed == PREPARATION_SEED {
+            return Some(format!(
+                "while a handler of a node does not return in a test before seed {first_seed}"
+            ));
+        }
         let progress = output.progress.message();
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };

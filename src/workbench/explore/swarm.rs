@@ -130,6 +130,13 @@ impl Swarm {
                 3.0 * 50f64.powf(exponent)
             });
         }
+        // With a low fixed rate, each of the many clients of a scenario gets only its first operation, such as an `assign`.
+        let operations = settings.rate.unwrap_or(f64::INFINITY) * settings.time_limit.as_secs_f64();
+        let has_idle_clients =
+            u32::try_from(settings.workers).is_ok_and(|workers| f64::from(workers) > operations);
+        if self.drawn.workers && !self.drawn.rate && scenario != Scenario::Mixed && has_idle_clients {
+            settings.workers = settings.nodes;
+        }
         if self.drawn.latency {
             settings.latency = draw_latency(choices.latencies, &mut rng_for(4));
             settings.search.has_quick_set_up = self.drawn.quick_set_up && settings.latency != Latency::LOCAL;

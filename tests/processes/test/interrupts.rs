@@ -223,7 +223,11 @@ fn a_second_signal_ends_a_blocked_test_and_its_nodes() {
 #[test]
 #[ignore = "slow"]
 fn a_signal_names_the_seed_of_a_simulated_handler_that_loops() {
-    for words in ["test -w echo --sim --seed 7", "explore -w echo --jobs 1 --seed 7"] {
+    for words in [
+        "test -w echo --sim --seed 7",
+        "explore -w echo --jobs 1 --seed 7",
+        "explore -w echo --jobs 1 --seed 7 --nemesis none",
+    ] {
         let mut process = start(example("looping"), &folder("handler"), words);
         process.line();
         assert_eq!(process.line(), "the handler loops");

@@ -11,6 +11,9 @@ use crate::workbench::explore::Swarm;
 use crate::workbench::explore::deck::{Behaviour, Peers};
 use crate::workbench::world::World;
 
+/// The seed of the tests before a search. Process ids and random names follow from it, so no later test may have it.
+pub(crate) const PREPARATION_SEED: u64 = u64::MAX;
+
 /// Whether the nodes left files in their data folders.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DataFolder {
@@ -73,8 +76,7 @@ pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
         rate: Some(20.0),
         time_limit,
         recovery,
-        // Process ids and random names follow from the seed, so this test must not have the seed of a later one.
-        seed: u64::MAX,
+        seed: PREPARATION_SEED,
         ..default
     }
 }

@@ -32,7 +32,7 @@ use std::{io, iter, mem, thread};
 pub(crate) use self::coverage::{Coverage, IdleNetwork};
 pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
-pub(crate) use self::first_run::{DataFolder, observe};
+pub(crate) use self::first_run::{DataFolder, PREPARATION_SEED, observe};
 pub(crate) use self::lengthen::with_long_faults;
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
