@@ -183,6 +183,9 @@ impl Search {
             Some(plan) => (plan, NOTHING_DRAWN),
             None => (self.fixed(driver)?, self.drawn(driver, &line.flags)),
         };
+        // `--last` only reduces a known failure.
+        plan.settings.search.requires_write |=
+            driver.is_virtual() && plan.settings.rate != Some(0.0) && self.last.is_none();
         plan.settings.faults.extend(drawn.short_stalls.then_some(Fault::Stall));
         let program = Program::new(&args.job, is_virtual, &plan, line)?;
         if let Some(last) = &self.last {
@@ -225,7 +228,6 @@ impl Search {
         let mut fixed = args.job.settings(driver)?;
         // Probes alone must not make a test without operations valid.
         fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
-        fixed.search.requires_write = fixed.search.requires_progress;
         fixed.search.keeps_evidence =
             fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;

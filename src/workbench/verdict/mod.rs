@@ -460,8 +460,8 @@ impl Results {
         let settings = world.settings();
         let Judgement { verdict, finding, stats, mut notes, names, workload, wrong_refusal, .. } = judgement;
         notes.extend(world.left_out());
-        if settings.search.requires_write {
-            // The history lacks the last write.
+        if !world.refused_writes().is_empty() {
+            // The history lacks these writes.
             notes.retain(|note| unobserved_effect(note).as_deref() != Some(evidence::A_WRITE));
         }
 

@@ -91,11 +91,23 @@ fn a_store_that_stays_read_only_fails_a_search_and_its_plan() {
         run_in(&root, "test --last --bin ./node.py -- late", 0);
         assert!(latest_plan(&root)["version"].as_u64() < Some(4));
     }
-    run_in(
-        &root,
-        &format!("test --sim --seed 1 --rate 20 -w g-counter {WITH_KILLS} --bin ./node.py -- read-only"),
-        0,
-    );
+}
+
+#[test]
+fn a_search_adds_the_last_write_to_the_plan_of_a_test() {
+    let Some(root) = with_node("plan-of-a-test", STORE) else { return };
+    let test = format!("test --sim --seed 1 --rate 20 -w g-counter {WITH_KILLS}");
+    run_in(&root, &format!("{test} --bin ./node.py -- read-only"), 0);
+    fs::create_dir(root.join("saved")).unwrap();
+    fs::copy(root.join("store/latest/plan.json"), root.join("saved/plan.json")).unwrap();
+
+    let search = "explore --plan saved/plan.json --seeds 1 --shrink 0 --bin ./node.py";
+    run_in(&root, search, 0);
+    assert!(run_in(&root, &format!("{search} -- read-only"), 1).contains("no node accepted a write"));
+
+    let output =
+        run_in(&root, &format!("{SEARCH} -w g-counter {WITH_KILLS} --regressions saved -- read-only"), 1);
+    assert!(output.contains("saved/plan.json still fails"), "{output}");
 }
 
 #[test]
