@@ -125,7 +125,19 @@ fn final_transactions_that_abort_each_other_take_turns() {
     };
     let results = simulate(&ListAppend, settings, node).unwrap();
     assert_eq!(results.unread, []);
-    assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 5, "{:?}", results.stats);
+    assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 10, "{:?}", results.stats);
+}
+
+#[test]
+fn retries_of_final_transactions_do_not_make_a_locked_store_invalid() {
+    for (rate, verdict) in [(2.0, Verdict::Unknown), (20.0, Verdict::Invalid)] {
+        let node = || handler_fn(|_, _| Err(RpcError::new(ErrorCode::TXN_CONFLICT, "locked")));
+        let time_limit = Duration::from_secs(10);
+        let settings = Settings { workers: 10, rate: Some(rate), time_limit, ..Settings::default() };
+        let results = simulate(&ListAppend, settings, node).unwrap();
+        assert!(results.stats.all.fail > 100, "{:?}", results.stats);
+        assert_eq!(results.verdict, verdict);
+    }
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub enum Excuse {
     State,
     /// An injected fault, or the start of the nodes.
     Faults,
+    /// The state of the data, for a retry in the final phase. One lock can refuse any number of retries.
+    Retry,
 }
 
 /// The operations that have to succeed.

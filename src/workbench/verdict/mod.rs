@@ -53,7 +53,7 @@ use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
-use crate::workbench::workload::{CompletedTest, Finding, Workload, reads_after_probes};
+use crate::workbench::workload::{CompletedTest, FINAL_ATTEMPTS, Finding, Workload, reads_after_probes};
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -354,6 +354,13 @@ fn count_operations(
             let elected = if may_be_starting { began + recovery } else { began };
             operation.excuse = excuse(invocation, elected, faults, recovery);
         }
+    }
+
+    let final_conflicts = operations.iter_mut().filter(|operation| {
+        operation.is_final && operation.kind == "txn" && operation.excuse == Some(Excuse::State)
+    });
+    for retry in final_conflicts.skip(settings.workers * FINAL_ATTEMPTS as usize) {
+        retry.excuse = Some(Excuse::Retry);
     }
     stats::check(&operations, settings.availability)
 }

@@ -55,6 +55,7 @@ pub use self::contract::{
 pub(crate) use self::contract::{CompletedTest, Foreign, Headline, UnknownCause};
 use self::properties::Properties;
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
+pub(crate) use self::transaction_generator::FINAL_ATTEMPTS;
 pub(crate) use self::writes::generate_writes;
 use crate::workbench::environment::settings::Settings;
 pub use crate::workbench::history::data::Data;

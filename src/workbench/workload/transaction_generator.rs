@@ -14,8 +14,9 @@ use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
 /// Number of keys that a final transaction reads.
 const FINAL_READS: usize = 8;
 
-/// Maximum attempts of a final transaction, if its failures [count](TransactionGenerator::counts).
-const FINAL_ATTEMPTS: u32 = 3;
+/// Attempts of a final transaction. It gets more while its keys or its node are unread, unless a failure
+/// [limits them](TransactionGenerator::limits_attempts).
+pub(crate) const FINAL_ATTEMPTS: u32 = 3;
 
 /// How long an idle client waits before it looks for a final read again.
 const FINAL_PAUSE: Duration = Duration::from_millis(100);
@@ -40,7 +41,7 @@ pub(super) struct TransactionGenerator {
     queued_reads: Option<Vec<FinalRead>>,
     readers: Vec<Reader>,
     /// For each node, whether a final transaction has succeeded there.
-    is_read: Vec<bool>,
+    has_result: Vec<bool>,
     /// Whether a node has refused a final transaction. Then the clients take turns, so that they cannot abort each other.
     takes_turns: bool,
     /// When the turns end, so that many slow clients still have time for their transactions.
@@ -61,8 +62,9 @@ struct Reader {
     began: Option<Instant>,
     /// That transaction, if it is from the queue.
     read: Option<FinalRead>,
-    has_tried: bool,
-    /// Its failed transactions that were not from the queue.
+    has_succeeded: bool,
+    /// Its transactions that were not from the queue, and their failures that limit the attempts.
+    attempts: u32,
     failures: u32,
     /// The longest pause after its latest failure. It is zero after a success.
     backoff: Duration,
@@ -81,14 +83,14 @@ impl TransactionGenerator {
             requires_availability: settings.availability != Availability::None,
             queued_reads: None,
             readers: vec![Reader::default(); settings.workers],
-            is_read: vec![false; settings.nodes.max(1)],
+            has_result: vec![false; settings.nodes.max(1)],
             takes_turns: false,
             turns_end: None,
         }
     }
 
     /// Whether a failure uses up an attempt: further ones would lower the availability, or get the same error.
-    const fn counts(&self, failed: &Invocation) -> bool {
+    const fn limits_attempts(&self, failed: &Invocation) -> bool {
         self.requires_availability
             || matches!(
                 failed.error,
@@ -100,12 +102,12 @@ impl TransactionGenerator {
     }
 
     const fn node_of(&self, client: usize) -> usize {
-        client % self.is_read.len()
+        client % self.has_result.len()
     }
 
     /// Whether a client still tries to get the first final result of its node.
     fn needs_success(&self, client: usize) -> bool {
-        !self.is_read[self.node_of(client)] && self.readers[client].failures < FINAL_ATTEMPTS
+        !self.has_result[self.node_of(client)] && self.readers[client].failures < FINAL_ATTEMPTS
     }
 
     /// Whether a client has to wait for its turn. Clients that need a success come first.
@@ -128,9 +130,11 @@ impl TransactionGenerator {
         if let Some(read) = self.queued_reads.get_or_insert_with(|| final_reads(key_count)).pop() {
             return Some(reads(&self.readers[client].read.insert(read).keys));
         }
-        if self.readers[client].has_tried && !self.needs_success(client) {
+        let Reader { has_succeeded, attempts, .. } = self.readers[client];
+        if has_succeeded || (attempts >= FINAL_ATTEMPTS && !self.needs_success(client)) {
             return None;
         }
+        self.readers[client].attempts += 1;
         Some(reads(&(0..key_count).rev().take(FINAL_READS).collect::<Vec<_>>()))
     }
 
@@ -168,14 +172,14 @@ impl Generator for TransactionGenerator {
             return;
         }
 
-        let (node, failures) = (self.node_of(client), u32::from(self.counts(invocation)));
+        let (node, failures) = (self.node_of(client), u32::from(self.limits_attempts(invocation)));
         let reader = &mut self.readers[client];
         let read = reader.read.take();
         reader.began = None;
-        reader.has_tried = true;
         if invocation.answer().is_some() {
+            reader.has_succeeded = true;
             reader.backoff = Duration::ZERO;
-            self.is_read[node] = true;
+            self.has_result[node] = true;
             return;
         }
 
