@@ -11,6 +11,7 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::grade::Task;
 use crate::workbench::text::format::counted;
+use crate::workbench::workload::lin_kv::UNCHECKED_REFUSALS;
 
 /// The line of a valid search with `--check-determinism`.
 pub(super) const COMPARED: &str = "  compared two runs of each seed, and found no difference";
@@ -82,11 +83,13 @@ pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
 }
 
-/// Describes each effect that most seeds have not shown.
+/// Describes each effect that most seeds have not shown, and refusals that were not checked.
 pub(super) fn unobserved(findings: &Findings) -> impl Iterator<Item = String> {
-    findings.unobserved().map(|(effect, seeds)| {
+    let effects = findings.unobserved().map(|(effect, seeds)| {
         format!("never observed in {seeds} of {}: {effect}", counted(findings.seeds, "seed"))
-    })
+    });
+    let limit = || format!("{UNCHECKED_REFUSALS} in some seeds: the check reached its limit");
+    effects.chain(findings.has_unchecked_refusals.then(limit))
 }
 
 /// Lists the kinds of failures, the most frequent first.

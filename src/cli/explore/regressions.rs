@@ -9,7 +9,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::faults::check_driver;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};
-use crate::cli::print::terminal::{print_error, with_flag};
+use crate::cli::print::terminal::{print_error, print_note, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
@@ -22,6 +22,8 @@ use crate::workbench::workload;
 use crate::workbench::world::plan::Plan;
 
 const FLAG: &str = "--regressions";
+
+const SHORT_FAULTS: &str = "no time was left to lengthen each fault of the saved plan, so it can pass after a change of the node's timers";
 
 /// Maximum characters of the finding in the name of a file.
 const FINDING_MAX: usize = 24;
@@ -120,7 +122,11 @@ fn name(file: &Path) -> String {
 /// An error is only printed, because the report has the reduced plan.
 pub(super) fn save(runner: &Runner<'_>, output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
     let folder = output.args.regressions.as_deref().filter(|_| !output.program.is_built_in())?;
-    write(folder, &with_long_faults(runner, plan, finding), finding)
+    let lengthened = with_long_faults(runner, plan, finding);
+    if !lengthened.is_complete {
+        print_note(&SHORT_FAULTS);
+    }
+    write(folder, &lengthened.plan, finding)
         .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
         .ok()
 }

@@ -43,12 +43,12 @@ pub(super) fn has_served(world: &World) -> bool {
 }
 
 /// Describes the writes at the end of a search, if no node has accepted one.
-pub(super) fn refused_writes(world: &World) -> Option<String> {
+pub(super) fn refused_writes(world: &World, has_served: bool) -> Option<String> {
     let writes = world.refused_writes();
     let (first, last) = (writes.first()?, writes.last()?);
 
     let until = Seconds(last.interval.completed);
-    let finding = if has_served(world) {
+    let finding = if has_served {
         format!(
             "no node accepted a write from {} to {until}, although no fault was active",
             Seconds(first.interval.invoked)
@@ -59,8 +59,7 @@ pub(super) fn refused_writes(world: &World) -> Option<String> {
 
     let nodes = world.settings().nodes;
     let errors = describe_errors(&writes[writes.len().saturating_sub(nodes)..]);
-    let hint =
-        if nodes == 1 && !has_served(world) { ". If the program needs peers, pass --node-count" } else { "" };
+    let hint = if nodes == 1 && !has_served { ". If the program needs peers, pass --node-count" } else { "" };
     Some(format!("{finding}; the last `{}` got {errors}{hint}", last.operation.f))
 }
 
@@ -78,7 +77,9 @@ fn describe_errors(writes: &[Invocation]) -> String {
         .iter()
         .take(ERRORS_MAX)
         .map(|(error, nodes)| format!("{error} ({})", nodes.join(", ")));
-    errors.collect::<Vec<_>>().join("; ")
+    let omitted = nodes_by_error.len().saturating_sub(ERRORS_MAX);
+    let rest = (omitted > 0).then(|| format!("and {}", counted(omitted, "other error")));
+    errors.chain(rest).collect::<Vec<_>>().join("; ")
 }
 
 /// Returns a note if the cluster refused all requests for long after its last fault.

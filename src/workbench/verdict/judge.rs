@@ -67,7 +67,7 @@ impl Results {
         if let Some(excuse) = excuse {
             self.excuse.get_or_insert(excuse);
         } else {
-            self.stuck.extend(faults::refused_writes(world));
+            self.stuck.extend(faults::refused_writes(world, self.has_served));
             // No fault excuses the earlier failures of such nodes.
             self.stats.without_success.clear();
             self.reasons.retain(|reason| !matches!(reason, Reason::NotObserved(_)));

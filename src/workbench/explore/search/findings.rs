@@ -44,6 +44,9 @@ pub(crate) struct Findings {
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
     pub(crate) without_clients: usize,
+    /// Whether the check of refusals has reached its limit in any seed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_unchecked_refusals: bool,
     /// For each [effect](Tried::unobserved), the number of seeds that have not shown it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     unobserved: BTreeMap<String, usize>,
@@ -150,6 +153,7 @@ impl Findings {
         self.unknown.add_shard(shard.unknown);
         self.messages = self.messages.saturating_add(shard.messages);
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
+        self.has_unchecked_refusals |= shard.has_unchecked_refusals;
         self.effects.add(shard.effects);
         self.gaps.extend(shard.gaps);
         for (effect, seeds) in shard.unobserved {

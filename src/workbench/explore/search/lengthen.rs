@@ -16,14 +16,21 @@ const LENGTHS: [u64; 3] = [4_000, 1_500, 500];
 /// Real time for all tests. A plan with many faults keeps its first ones short.
 const TIME_MAX: RealDuration = RealDuration::from_secs(10);
 
+/// A plan with longer faults.
+pub(crate) struct Lengthened {
+    pub(crate) plan: Plan,
+    /// Whether the time was sufficient to try each fault.
+    pub(crate) is_complete: bool,
+}
+
 /// Returns the plan with each fault as long as it can be, while the test still has this failure.
 ///
 /// In real time, where a test can fail by chance and takes many seconds, the plan stays as it is.
-pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &str) -> Plan {
+pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &str) -> Lengthened {
     let mut plan = reduced.clone();
     // With longer faults, a mended node can miss the required fraction of successes.
     if !runner.driver().is_virtual() || matches!(plan.settings.availability, Availability::AtLeast(_)) {
-        return plan;
+        return Lengthened { plan, is_complete: true };
     }
 
     let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
@@ -54,7 +61,7 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             plan = longer;
         }
     }
-    plan
+    Lengthened { plan, is_complete: has_time() }
 }
 
 fn length_of(plan: &Plan, index: usize) -> Duration {

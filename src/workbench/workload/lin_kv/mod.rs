@@ -13,7 +13,7 @@ use serde_json::json;
 use self::evidence::WithEvidence;
 pub(crate) use self::evidence::unread_keys;
 use self::operations::{key_and_action, operations_and_initial, register_operation};
-pub(crate) use self::refusals::wrong_refusal;
+pub(crate) use self::refusals::{UNCHECKED_REFUSALS, wrong_refusal};
 use self::registers::Registers;
 use super::contract::{
     CallFailure, Client, CompletedTest, Detail, Finding, Generator, Headline, Picture, Step, UnknownCause,

@@ -9,6 +9,9 @@ use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
 /// Maximum steps of the searches of all keys. It is low, because each valid test has this check.
 const STEPS_MAX: u64 = 5_000_000;
 
+/// The start of the note that the check has reached its limit.
+pub(crate) const UNCHECKED_REFUSALS: &str = "errors 20 and 22 are not fully checked";
+
 /// Describes a refusal that contradicts the other results of a linearizable history.
 ///
 /// # Errors
@@ -30,10 +33,9 @@ pub(crate) fn wrong_refusal(
     }
     match refusal::find(initial, &operations, &refusals, STEPS_MAX) {
         Ok(found) => Ok(found.map(|contradiction| contradiction.explain(names))),
-        Err(refusal::UncheckedKey(key)) => Err(format!(
-            "errors 20 and 22 for key {} are not fully checked: the search reached its limit",
-            names.value(key)
-        )),
+        Err(refusal::UncheckedKey(key)) => {
+            Err(format!("{UNCHECKED_REFUSALS} for key {}: the check reached its limit", names.value(key)))
+        }
     }
 }
 

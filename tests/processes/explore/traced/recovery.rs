@@ -36,6 +36,7 @@ for message in map(json.loads, sys.stdin):
     if body['type'] == 'init':
         fields, leader, is_alone, started = {}, body['node_ids'][-1], len(body['node_ids']) == 1, time.time()
     elif has('forwards') and me != leader: print(json.dumps({**message, 'dest': leader}), flush=True); continue
+    elif has('own-error'): fields = dict(type='error', code=11, text=me)
     elif has('no-leader') or has('needs-peers') and is_alone or me != leader: fields = dict(type='error', code=11, text='not the leader')
     elif is_stuck and has('hangs'): continue
     elif is_stuck and (has('read-only') or has('late') and time.time() < started + 100):
@@ -120,6 +121,9 @@ fn a_cluster_without_a_leader_fails_with_its_error_but_followers_may_refuse() {
         "{output}"
     );
     run_in(&root, &search, 0);
+
+    let output = run_in(&root, &format!("{search} --node-count 6 -- own-error"), 1);
+    assert!(output.contains("(n4); and 1 other error"), "{output}");
 }
 
 #[test]
