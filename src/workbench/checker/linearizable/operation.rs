@@ -61,6 +61,11 @@ impl RegisterOperation {
         }
     }
 
+    /// Returns the value that this operation has written or read, if it has succeeded.
+    pub(crate) fn value_after(&self) -> Option<i64> {
+        self.writes().or(self.needs()).filter(|_| self.completion == Completion::Ok)
+    }
+
     /// Whether this is a write or a cas that has not failed.
     pub(super) fn can_write(&self) -> bool {
         self.writes().is_some() && self.completion != Completion::Fail

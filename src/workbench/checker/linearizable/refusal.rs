@@ -57,7 +57,7 @@ fn find_in_key(
     steps: u64,
 ) -> Result<Option<Contradiction>, UncheckedKey> {
     // No operation removes a key, so this needs no search.
-    let showing = operations.iter().filter(|operation| value_after(operation).is_some());
+    let showing = operations.iter().filter(|operation| operation.value_after().is_some());
     if let Some(first) = showing.clone().min_by_key(|operation| operation.completed())
         && let Some(refusal) =
             refusals.iter().find(|refusal| refusal.action == Action::Read(None) && precedes(first, refusal))
@@ -87,19 +87,10 @@ fn find_in_key(
         Some(misfit.operation)
     } else {
         let earlier =
-            showing.filter(|other| value_after(other) == refusal.needs() && precedes(other, &refusal));
+            showing.filter(|other| other.value_after() == refusal.needs() && precedes(other, &refusal));
         earlier.max_by_key(|other| other.completed()).map(|other| **other)
     };
     Ok(Some(Contradiction { refusal, evidence }))
-}
-
-/// Returns the value that a successful operation has written or read.
-fn value_after(operation: &RegisterOperation) -> Option<i64> {
-    match operation.action {
-        _ if operation.completion != Completion::Ok => None,
-        Action::Read(value) => value,
-        Action::Write(to) | Action::Cas { to, .. } => Some(to),
-    }
 }
 
 fn precedes(first: &RegisterOperation, second: &RegisterOperation) -> bool {

@@ -121,10 +121,7 @@ impl Generator for Registers {
         self.has_swapped |= matches!(operation.action, Action::Cas { .. });
         let key = &mut self.keys[client / self.group_size];
         if operation.key == key.name {
-            key.value = match operation.action {
-                Action::Read(value) => value,
-                Action::Write(to) | Action::Cas { to, .. } => Some(to),
-            };
+            key.value = operation.value_after();
         }
     }
 
