@@ -102,7 +102,7 @@ impl Draw<'_> {
     }
 
     fn duplicate(&mut self) -> Action {
-        if self.options.scenario == Scenario::LateCopies {
+        if matches!(self.options.scenario, Scenario::LateCopies | Scenario::CopiesAfterRestarts) {
             return Action::LateDuplicate(1.0, Links::All, self.options.time_scale.millis(LATE_COPY_DELAY));
         }
 
@@ -120,7 +120,7 @@ impl Draw<'_> {
         self.rng.shuffle(&mut order);
         // The first node is in the minority, and the middle one is the bridge.
         self.aim(&mut order);
-        if self.options.scenario == Scenario::RestartingBridge {
+        if self.options.scenario.has_bridge() {
             order.swap(0, self.nodes.len() / 2);
         }
 
@@ -193,9 +193,10 @@ impl Draw<'_> {
 
     /// Draws all links, or those from one node to some others.
     fn links(&mut self) -> Links {
-        let may_be_all = self.options.scenario != Scenario::Handover;
-        let must_be_all = !self.options.varies_faults || self.options.scenario == Scenario::Losses;
-        if must_be_all || self.nodes.len() < 2 || (may_be_all && self.rng.bool()) {
+        let is_handover = self.options.scenario == Scenario::Handover;
+        let must_be_all = !self.options.varies_faults
+            || matches!(self.options.scenario, Scenario::Losses | Scenario::SlowLinks);
+        if must_be_all || self.nodes.len() < 2 || (!is_handover && self.rng.bool()) {
             return Links::All;
         }
 
@@ -203,7 +204,10 @@ impl Draw<'_> {
         self.rng.shuffle(&mut order);
         self.aim(&mut order);
         let mut receivers = order.split_off(1);
-        receivers.truncate(self.rng.usize(1..=receivers.len()));
+        // A gap remains only if a majority lacks the message.
+        if !is_handover {
+            receivers.truncate(self.rng.usize(1..=receivers.len()));
+        }
         receivers.sort_unstable();
         Links::Some(vec![Cut::OneWay(order, receivers)])
     }
@@ -211,8 +215,9 @@ impl Draw<'_> {
     fn rate(&mut self) -> f64 {
         match self.options.scenario {
             // Some messages have to arrive, and others not.
-            Scenario::Handover => self.one_of([0.3, 0.6]),
+            Scenario::Handover => 0.6,
             Scenario::Losses => self.one_of([0.1, 0.15, 0.2]),
+            Scenario::SlowLinks => 0.02,
             _ if self.options.varies_faults => self.one_of(RATES),
             _ => RATE,
         }
@@ -268,16 +273,17 @@ impl Pace {
             (Scenario::Takeovers, Fault::Partition) => (&[600, 600, 1_500, 4_000], &[0]),
             (Scenario::Takeovers, Fault::Duplicate) => (&[2_000, whole_test], &[0]),
             (Scenario::LateCopies, Fault::Partition) => (&[2_000], &[500]),
-            (Scenario::LateCopies | Scenario::Losses, _) | (Scenario::FewOperations, Fault::Partition) => {
-                (&[whole_test], &[0])
-            }
+            (Scenario::LateCopies | Scenario::Losses | Scenario::SlowLinks, _)
+            | (Scenario::CopiesAfterRestarts, Fault::Duplicate)
+            | (Scenario::FewOperations, Fault::Partition) => (&[whole_test], &[0]),
             (Scenario::Handover, Fault::Partition) => (&[1_500], &[2_000]),
             (Scenario::Handover, Fault::Reorder) => (&[300], &[0]),
             (Scenario::Handover, _) => (&[1_000], &[0]),
-            (Scenario::EvenSplit | Scenario::RestartingBridge, Fault::Partition) => {
+            (Scenario::EvenSplit | Scenario::Bridge | Scenario::RestartingBridge, Fault::Partition) => {
                 (&[4_000, whole_test], &[1_000])
             }
             (Scenario::RestartingBridge, _) => (&[2, 100], &[200, 400]),
+            (Scenario::CopiesAfterRestarts, _) => (&[2, 100], &[2_000]),
             (Scenario::Restarts, _) => (&[2, 2, 100, 600], &[400, 1_000, 2_000]),
             (Scenario::ExpiredCalls, Fault::Pause) => (&[3_000], &[500]),
             (Scenario::ExpiredCalls, _) => (&[600], &[100]),

@@ -402,7 +402,9 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
         Scenario::Mixed
         | Scenario::FewOperations
         | Scenario::Restarts
+        | Scenario::CopiesAfterRestarts
         | Scenario::Losses
+        | Scenario::SlowLinks
         | Scenario::StaleLeader
         | Scenario::ClockJumps
         | Scenario::ExpiredCalls
@@ -410,7 +412,7 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
         Scenario::Takeovers | Scenario::LateCopies | Scenario::Handover | Scenario::EvenSplit => {
             return &[Shape::Halves];
         }
-        Scenario::RestartingBridge => return &[Shape::Bridge],
+        Scenario::Bridge | Scenario::RestartingBridge => return &[Shape::Bridge],
     }
 
     let mut rng = Rng::with_seed(mix(!settings.seed));

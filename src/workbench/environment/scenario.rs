@@ -20,18 +20,23 @@ pub(crate) enum Scenario {
     Restarts,
     /// Some messages are dropped all the time, with no other fault. This finds a retry that arrives after later steps.
     Losses,
+    /// Messages are slow, and only a few are dropped. This finds a lock that expires while its holder still works.
+    SlowLinks,
     /// Partitions follow each other and operations are few, so leaders change before they have replicated much.
     /// This finds an entry of an old term that is committed, and with late duplicates a vote that counts twice.
     Takeovers,
     /// Leaders change, and each message arrives again seconds later, when its sender can have another role.
     /// This finds a vote of an earlier election that counts. Operations are many, so a late snapshot is out of date.
     LateCopies,
+    /// Nodes restart, and each message arrives again seconds later. This finds a table of duplicates that is not saved.
+    CopiesAfterRestarts,
     /// A busy leader's messages are dropped and reordered, so its successor begins with gaps in what it has received.
     Handover,
     /// An even number of nodes is split into halves, of which neither is a majority.
     EvenSplit,
-    /// The only node that has links to both sides of a partition restarts again and again. Any two quorums have only
-    /// this node in common. This finds a vote or a promise that is not saved.
+    /// Only one node has links to both sides of a partition, so candidates compete for it. This finds a second vote.
+    Bridge,
+    /// That node also restarts again and again. This finds a vote or a promise that is not saved.
     RestartingBridge,
     /// One node at a time is paused or has a wrong clock, and operations are many, so a deposed leader gets requests.
     /// This finds a lease that outlasts its holder.
@@ -55,25 +60,38 @@ impl Scenario {
         Rng::with_seed(mix(seed / size)).shuffle(&mut cards);
 
         let scenario = cards[usize::try_from(seed % size).expect("a deck is small")];
-        // Both scenarios test leases.
-        let substitute = (scenario == Self::ClockJumps).then_some(Self::StaleLeader);
         [scenario]
             .into_iter()
-            .chain(substitute)
+            .chain(scenario.substitute())
             .find(|scenario| scenario.is_possible(kinds))
             .unwrap_or(Self::Mixed)
     }
 
+    /// Returns a scenario that tests the same mechanism with other kinds of faults.
+    const fn substitute(self) -> Option<Self> {
+        match self {
+            Self::ClockJumps => Some(Self::StaleLeader),
+            Self::CopiesAfterRestarts => Some(Self::LateCopies),
+            _ => None,
+        }
+    }
+
+    pub(crate) const fn has_bridge(self) -> bool {
+        matches!(self, Self::Bridge | Self::RestartingBridge)
+    }
+
     fn is_possible(self, kinds: &[Fault]) -> bool {
         let has = |kind| kinds.contains(&kind);
+        let has_kills = kinds.iter().any(|kind| kind.kills());
         match self {
             Self::Mixed | Self::FewOperations | Self::Contention => true,
-            Self::Restarts => kinds.iter().any(|kind| kind.kills()),
-            Self::Losses => has(Fault::Loss),
-            Self::Takeovers | Self::EvenSplit => has(Fault::Partition),
+            Self::Restarts => has_kills,
+            Self::CopiesAfterRestarts => has_kills && has(Fault::Duplicate),
+            Self::Losses | Self::SlowLinks => has(Fault::Loss),
+            Self::Takeovers | Self::EvenSplit | Self::Bridge => has(Fault::Partition),
             Self::LateCopies => has(Fault::Partition) && has(Fault::Duplicate),
             Self::Handover => has(Fault::Partition) && (has(Fault::Loss) || has(Fault::Reorder)),
-            Self::RestartingBridge => has(Fault::Partition) && kinds.iter().any(|kind| kind.kills()),
+            Self::RestartingBridge => has(Fault::Partition) && has_kills,
             Self::StaleLeader | Self::ExpiredCalls => has(Fault::Pause),
             Self::ClockJumps => has(Fault::Clock),
         }
@@ -101,16 +119,19 @@ impl Scenario {
             (Self::Mixed, _) => base,
             (Self::FewOperations, Fault::Partition) => 0.9,
             (Self::FewOperations, _) => Self::Mixed.chance(kind, base),
-            (Self::Takeovers | Self::EvenSplit | Self::RestartingBridge, Fault::Partition)
+            (Self::Takeovers | Self::EvenSplit | Self::Bridge | Self::RestartingBridge, Fault::Partition)
             | (Self::LateCopies, Fault::Partition | Fault::Duplicate)
             | (Self::Handover, Fault::Partition | Fault::Loss | Fault::Reorder)
-            | (Self::Losses, Fault::Loss)
+            | (Self::CopiesAfterRestarts, Fault::Duplicate)
+            | (Self::Losses | Self::SlowLinks, Fault::Loss)
             | (Self::StaleLeader, Fault::Pause)
             | (Self::ClockJumps, Fault::Clock)
             | (Self::ExpiredCalls, Fault::Pause | Fault::Stall)
             | (Self::Contention, Fault::Stall) => 1.0,
             (Self::Takeovers, Fault::Duplicate) => 0.6,
-            (Self::Restarts | Self::RestartingBridge, kind) if kind.kills() => 1.0,
+            (Self::Restarts | Self::CopiesAfterRestarts | Self::RestartingBridge, kind) if kind.kills() => {
+                1.0
+            }
             (Self::StaleLeader, Fault::Clock | Fault::Stall) => 0.5,
             _ => 0.0,
         }
@@ -133,5 +154,13 @@ mod tests {
         assert_eq!(counts(&[Fault::Pause]), [0, 3]);
         assert_eq!(counts(&[Fault::Loss]), [0, 0]);
         assert_eq!(Scenario::ClockJumps.kinds(Fault::EVERY, &mut Rng::with_seed(1)), [Fault::Clock]);
+    }
+
+    #[test]
+    fn nodes_that_are_not_killed_still_get_bridges_and_late_copies() {
+        let draw = |scenario| Scenario::draw(0, vec![scenario], &[Fault::Partition, Fault::Duplicate]);
+        assert_eq!(draw(Scenario::Bridge), Scenario::Bridge);
+        assert_eq!(draw(Scenario::CopiesAfterRestarts), Scenario::LateCopies);
+        assert_eq!(draw(Scenario::RestartingBridge), Scenario::Mixed);
     }
 }

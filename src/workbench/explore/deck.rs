@@ -1,8 +1,8 @@
 //! Selects the scenarios of a search by what its nodes do.
 
 use crate::workbench::environment::scenario::Scenario::{
-    self, ClockJumps, Contention, EvenSplit, ExpiredCalls, FewOperations, Handover, LateCopies, Losses,
-    Mixed, RestartingBridge, Restarts, StaleLeader, Takeovers,
+    self, Bridge, ClockJumps, Contention, CopiesAfterRestarts, EvenSplit, ExpiredCalls, FewOperations,
+    Handover, LateCopies, Losses, Mixed, RestartingBridge, Restarts, SlowLinks, StaleLeader, Takeovers,
 };
 
 /// What the nodes did in a test without faults.
@@ -41,10 +41,12 @@ impl Behaviour {
             (Peers::WithLeader, true) => vec![
                 (Mixed, 3),
                 (Losses, 1),
-                (Takeovers, 4),
-                (LateCopies, 7),
-                (Handover, 3),
+                (Takeovers, 5),
+                (LateCopies, 5),
+                (CopiesAfterRestarts, 1),
+                (Handover, 4),
                 (EvenSplit, 2),
+                (Bridge, 3),
                 (RestartingBridge, 5),
                 (StaleLeader, 2),
                 (ClockJumps, 1),
@@ -52,9 +54,10 @@ impl Behaviour {
             // Owners of keys, a commit in two phases, or quorums.
             (Peers::Equal, true) => vec![
                 (Mixed, 3),
-                (Losses, 4),
-                (Contention, 2),
-                (ExpiredCalls, 1),
+                (Losses, 3),
+                (SlowLinks, 3),
+                (Contention, 3),
+                (ExpiredCalls, 2),
                 (Takeovers, 1),
                 (LateCopies, 1),
                 (Handover, 1),

@@ -192,7 +192,7 @@ impl Swarm {
         match Scenario::draw(seed, behaviour.deck(self.workload.may_need_a_leader()), kinds) {
             Scenario::FewOperations if !(rate && time_limit) => Scenario::Mixed,
             // Two nodes have no bridge.
-            Scenario::RestartingBridge if !self.drawn.nodes && self.fixed.nodes < 3 => Scenario::Mixed,
+            scenario if scenario.has_bridge() && !self.drawn.nodes && self.fixed.nodes < 3 => Scenario::Mixed,
             scenario => scenario,
         }
     }
@@ -219,6 +219,7 @@ struct Choices {
 }
 
 impl Choices {
+    #[expect(clippy::too_many_lines, reason = "one table")]
     const fn of(scenario: Scenario) -> Self {
         match scenario {
             Scenario::Mixed => Self {
@@ -231,7 +232,7 @@ impl Choices {
             Scenario::FewOperations => Self {
                 nodes: &[2, 3, 3, 4, 5],
                 clients_per_node: &[1],
-                seconds: &[2, 6, 12, 24],
+                seconds: &[2, 12, 24, 24],
                 operations: 2.0..=10.0,
                 latencies: &[0, 10, 100],
             },
@@ -250,26 +251,34 @@ impl Choices {
                 operations: 140.0..=280.0,
                 latencies: &[1, 10, 10],
             },
+            Scenario::SlowLinks => Self { latencies: &[100], ..Self::of(Scenario::Losses) },
+            // With fewer clients, nearly all of them wait for a timeout.
             Scenario::Takeovers => Self {
-                nodes: &[3, 3, 5],
-                clients_per_node: &[1, 2],
+                nodes: &[3, 3, 3, 3, 5],
+                clients_per_node: &[2, 6, 6, 6],
                 seconds: &[24],
-                operations: 30.0..=70.0,
+                operations: 80.0..=160.0,
                 latencies: &[1, 10, 30],
             },
             Scenario::LateCopies => Self {
                 nodes: MOSTLY_THREE,
-                clients_per_node: &[3, 6],
+                clients_per_node: &[6],
                 seconds: &[12],
-                operations: 90.0..=270.0,
+                operations: 180.0..=300.0,
+                latencies: &[1, 10],
+            },
+            Scenario::CopiesAfterRestarts => Self {
+                seconds: &[6],
+                operations: 90.0..=180.0,
                 latencies: &[10, 30],
+                ..Self::of(Scenario::LateCopies)
             },
             Scenario::Handover => Self {
                 nodes: MOSTLY_THREE,
                 clients_per_node: &[6],
                 seconds: &[3],
-                operations: 100.0..=250.0,
-                latencies: &[0, 10, 30],
+                operations: 180.0..=280.0,
+                latencies: &[0, 10],
             },
             Scenario::EvenSplit => Self {
                 nodes: &[2, 4],
@@ -278,7 +287,7 @@ impl Choices {
                 operations: 20.0..=40.0,
                 latencies: &[0, 10],
             },
-            Scenario::RestartingBridge => Self {
+            Scenario::Bridge | Scenario::RestartingBridge => Self {
                 nodes: MOSTLY_THREE,
                 clients_per_node: &[2, 3],
                 seconds: &[4, 6],
