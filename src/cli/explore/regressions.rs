@@ -23,7 +23,7 @@ use crate::workbench::world::plan::Plan;
 
 const FLAG: &str = "--regressions";
 
-const SHORT_FAULTS: &str = "no time was left to lengthen each fault of the saved plan, so it can pass after a change of the node's timers";
+const SHORT_FAULTS: &str = "the lengthening of the saved faults ended early, so the plan can pass after a change of the node's timers";
 
 /// Maximum characters of the finding in the name of a file.
 const FINDING_MAX: usize = 24;
@@ -60,12 +60,14 @@ pub(super) fn run(
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
         plan.settings.search.separation = seeds.swarm.fixed.search.separation;
-        plan.settings.search.requires_write |= seeds.swarm.fixed.search.requires_write;
+        plan.settings.search.requires_write |=
+            seeds.swarm.fixed.search.requires_write && plan.settings.rate != Some(0.0);
         plan.settings.logging = args.job.logging.messages();
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
         findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
+        findings.add_unchecked_refusals(&run.results);
         findings.gaps.extend(output.program.gap_of_saved(&file));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;

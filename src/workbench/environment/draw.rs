@@ -21,7 +21,7 @@ const DELAYS: [u64; 5] = [20, 100, 400, 1_000, 3_000];
 /// The longest delay of the copy of a message in a varied test, in milliseconds.
 const COPY_DELAYS: [u64; 4] = [0, 300, 1_000, 3_000];
 
-/// The same in [`Scenario::LateCopies`]: longer than two changes of the leader.
+/// The same in the scenarios with late copies: longer than two changes of the leader.
 const LATE_COPY_DELAY: u64 = 4_000;
 
 /// The longest stall of a thread, in milliseconds.
@@ -204,7 +204,7 @@ impl Draw<'_> {
         self.rng.shuffle(&mut order);
         self.aim(&mut order);
         let mut receivers = order.split_off(1);
-        // A gap remains only if a majority lacks the message.
+        // A handover affects all receivers, because a gap remains only if a majority lacks the message.
         if !is_handover {
             receivers.truncate(self.rng.usize(1..=receivers.len()));
         }

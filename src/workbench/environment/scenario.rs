@@ -22,7 +22,7 @@ pub(crate) enum Scenario {
     Losses,
     /// Messages are slow, and only a few are dropped. This finds a lock that expires while its holder still works.
     SlowLinks,
-    /// Partitions follow each other and operations are few, so leaders change before they have replicated much.
+    /// Partitions follow each other and the rate is low, so leaders change before they have replicated much.
     /// This finds an entry of an old term that is committed, and with late duplicates a vote that counts twice.
     Takeovers,
     /// Leaders change, and each message arrives again seconds later, when its sender can have another role.
@@ -36,7 +36,8 @@ pub(crate) enum Scenario {
     EvenSplit,
     /// Only one node has links to both sides of a partition, so candidates compete for it. This finds a second vote.
     Bridge,
-    /// That node also restarts again and again. This finds a vote or a promise that is not saved.
+    /// The node in the middle of a bridge restarts again and again. Any two quorums have only this node in common.
+    /// This finds a vote or a promise that is not saved.
     RestartingBridge,
     /// One node at a time is paused or has a wrong clock, and operations are many, so a deposed leader gets requests.
     /// This finds a lease that outlasts its holder.
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_are_not_killed_still_get_bridges_and_late_copies() {
+    fn bridges_and_late_copies_need_no_kills() {
         let draw = |scenario| Scenario::draw(0, vec![scenario], &[Fault::Partition, Fault::Duplicate]);
         assert_eq!(draw(Scenario::Bridge), Scenario::Bridge);
         assert_eq!(draw(Scenario::CopiesAfterRestarts), Scenario::LateCopies);

@@ -130,7 +130,7 @@ impl Swarm {
                 3.0 * 50f64.powf(exponent)
             });
         }
-        // With a low fixed rate, each of the many clients of a scenario gets only its first operation, such as an `assign`.
+        // With a low fixed rate, a scenario can have more clients than operations. Each gets only its first, such as an `assign`.
         let operations = settings.rate.unwrap_or(f64::INFINITY) * settings.time_limit.as_secs_f64();
         let has_idle_clients =
             u32::try_from(settings.workers).is_ok_and(|workers| f64::from(workers) > operations);
@@ -219,7 +219,6 @@ struct Choices {
 }
 
 impl Choices {
-    #[expect(clippy::too_many_lines, reason = "one table")]
     const fn of(scenario: Scenario) -> Self {
         match scenario {
             Scenario::Mixed => Self {

@@ -356,6 +356,7 @@ fn count_operations(
         }
     }
 
+    // The length of the final phase must not decide the verdict, so only the usual attempts count.
     let final_conflicts = operations.iter_mut().filter(|operation| {
         operation.is_final && operation.kind == "txn" && operation.excuse == Some(Excuse::State)
     });

@@ -63,8 +63,9 @@ struct Reader {
     /// That transaction, if it is from the queue.
     read: Option<FinalRead>,
     has_succeeded: bool,
-    /// Its transactions that were not from the queue, and their failures that limit the attempts.
+    /// Its transactions that were not from the queue.
     attempts: u32,
+    /// Those of their failures that limit the attempts.
     failures: u32,
     /// The longest pause after its latest failure. It is zero after a success.
     backoff: Duration,

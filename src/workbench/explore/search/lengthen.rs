@@ -19,7 +19,7 @@ const TIME_MAX: RealDuration = RealDuration::from_secs(10);
 /// A plan with longer faults.
 pub(crate) struct Lengthened {
     pub(crate) plan: Plan,
-    /// Whether the time was sufficient to try each fault.
+    /// Whether each fault was tried before the time limit or a signal.
     pub(crate) is_complete: bool,
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             plan = longer;
         }
     }
-    Lengthened { plan, is_complete: has_time() }
+    Lengthened { plan, is_complete: reduced.settings.planned_faults.is_empty() || has_time() }
 }
 
 fn length_of(plan: &Plan, index: usize) -> Duration {

@@ -53,7 +53,6 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::workload::lin_kv::UNCHECKED_REFUSALS;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -279,8 +278,7 @@ impl<'a, O: Observer> Search<'a, O> {
         state.findings.add_counts(&tried);
         state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.as_deref()));
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
-        state.findings.has_unchecked_refusals |=
-            run.results.notes.iter().any(|note| note.starts_with(UNCHECKED_REFUSALS));
+        state.findings.add_unchecked_refusals(&run.results);
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());

@@ -27,6 +27,7 @@ pub(super) fn run_with_long_recovery(
     let run = |recovery| {
         let mut plan = Plan::of(world);
         plan.settings.recovery = recovery;
+        // `Plan::of` omits a last write that has succeeded.
         plan.settings.search.requires_write = world.settings().search.requires_write;
         runner.run_while(plan, has_time)
     };
