@@ -223,10 +223,10 @@ fn a_second_signal_ends_a_blocked_test_and_its_nodes() {
 #[test]
 #[ignore = "slow"]
 fn a_signal_names_the_seed_of_a_simulated_handler_that_loops() {
-    for words in [
-        "test -w echo --sim --seed 7",
-        "explore -w echo --jobs 1 --seed 7",
-        "explore -w echo --jobs 1 --seed 7 --nemesis none",
+    for (words, place) in [
+        ("test -w echo --sim --seed 7", "seed 7"),
+        ("explore -w echo --jobs 1 --seed 7", "in a test before seed 7"),
+        ("explore -w echo --jobs 1 --seed 7 --nemesis none", "in seed 7"),
     ] {
         let mut process = start(example("looping"), &folder("handler"), words);
         process.line();
@@ -235,9 +235,6 @@ fn a_signal_names_the_seed_of_a_simulated_handler_that_loops() {
 
         let (status, output) = finish(process);
         assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{output}");
-        assert!(
-            output.contains("a handler of a node does not return") && output.contains("seed 7"),
-            "{output}"
-        );
+        assert!(output.contains("a handler of a node does not return") && output.contains(place), "{output}");
     }
 }
