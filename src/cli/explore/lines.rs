@@ -11,7 +11,7 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::grade::Task;
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::lin_kv::UNCHECKED_REFUSALS;
+use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
 /// The line of a valid search with `--check-determinism`.
 pub(super) const COMPARED: &str = "  compared two runs of each seed, and found no difference";

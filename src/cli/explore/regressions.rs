@@ -23,7 +23,8 @@ use crate::workbench::world::plan::Plan;
 
 const FLAG: &str = "--regressions";
 
-const SHORT_FAULTS: &str = "the lengthening of the saved faults ended early, so the plan can pass after a change of the node's timers";
+const SHORT_FAULTS: &str =
+    "the saved plan keeps some short faults, so search again after a change of the node's timers";
 
 /// Maximum characters of the finding in the name of a file.
 const FINDING_MAX: usize = 24;

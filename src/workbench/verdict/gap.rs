@@ -71,7 +71,7 @@ impl Gap {
         if !matches!(workload.properties().form, Form::Registers) {
             return Ok(None);
         }
-        Ok(lin_kv::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
+        Ok(lin_kv::refusals::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
     }
 
     /// Adds the seed and the report to a wrong refusal, for an output that covers several tests.

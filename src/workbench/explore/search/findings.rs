@@ -13,7 +13,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::gap::Gaps;
-use crate::workbench::workload::lin_kv::UNCHECKED_REFUSALS;
+use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;

@@ -2,7 +2,7 @@
 
 mod evidence;
 mod operations;
-mod refusals;
+pub(crate) mod refusals;
 mod registers;
 
 use std::collections::HashMap;
@@ -13,7 +13,6 @@ use serde_json::json;
 use self::evidence::WithEvidence;
 pub(crate) use self::evidence::unread_keys;
 use self::operations::{key_and_action, operations_and_initial, register_operation};
-pub(crate) use self::refusals::{UNCHECKED_REFUSALS, wrong_refusal};
 use self::registers::Registers;
 use super::contract::{
     CallFailure, Client, CompletedTest, Detail, Finding, Generator, Headline, Picture, Step, UnknownCause,
