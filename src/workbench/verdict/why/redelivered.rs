@@ -3,17 +3,17 @@
 //! A second response shows that a node handled the copy, but it can come from a cache. So the history has to show the effect
 //! too. These rules also hold for a node that forwards a request with the `src` of its client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use super::calls::{REACTION_MAX, header};
 use super::evidence::within;
 use super::reason::Why;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::checker::question::Question;
 use crate::workbench::checker::{Completion, Interval, Verdict};
-use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
 use crate::workbench::history::{Invocation, Names, Outcome};
 use crate::workbench::world::World;
 
@@ -155,6 +155,7 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
     }
 
     let requests = write_requests(world);
+    let index = Index::new(world.journal().entries());
     let found = duplicated.filter_map(|message| {
         let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
         // Several writes can have the same arguments.
@@ -163,10 +164,10 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
             let is_open = message.sent <= world.history()[write].interval.completed;
             ([request.src, request.dest].contains(&message.src), is_open)
         })?;
-        if header(message).in_reply_to.is_some() || is_replication(world, message) {
+        if header(message).in_reply_to.is_some() || index.is_replication(message) {
             return None;
         }
-        let responses = responses(world, message, request)?;
+        let responses = index.responses(message, request, world.answer_within())?;
         Some(Redelivery { write, message, responses })
     });
     found.collect()
@@ -190,36 +191,50 @@ fn write_requests(world: &World) -> BTreeMap<String, Vec<(usize, &Entry)>> {
     requests
 }
 
-/// Whether a node sent a message of this type to several receivers at once.
-fn is_replication(world: &World, message: &Entry) -> bool {
-    message.src.node().is_some()
-        && sent(world, message.sent, message.sent).iter().any(|other| {
-            other.src == message.src
-                && other.dest != message.dest
-                && header(other).kind == header(message).kind
-        })
+/// The messages of a journal by their headers. Duplicates can multiply messages, so a scan for each copy is too slow.
+#[derive(Default)]
+struct Index<'a> {
+    /// The messages for each receiver and `in_reply_to`, the earliest first.
+    responses: BTreeMap<(Address, Option<i64>), Vec<&'a Entry>>,
+    /// The receivers for each sender, time and `type`.
+    receivers: BTreeMap<(Address, Instant, String), BTreeSet<Address>>,
 }
 
-/// Returns the responses to both deliveries of a message that forwards the `request` of a client.
-fn responses<'a>(world: &'a World, message: &Entry, request: &Entry) -> Option<[&'a Entry; 2]> {
-    let [first, again] = [message.received[0], message.received[1]];
-    let find = |wait, is_response: &dyn Fn(&Entry) -> bool| {
-        let after =
-            |at, id| sent(world, at, at + wait).iter().find(|entry| entry.id > id && is_response(entry));
-        let one = after(first, message.id)?;
-        Some([one, after(again, one.id)?])
-    };
-    let [client_id, own_id] = [request, message].map(|entry| header(entry).msg_id);
-    let is_to_client = |entry: &Entry| entry.dest == request.src && entry.src != request.dest;
-    let is_back = |entry: &Entry| (entry.src, entry.dest) == (message.dest, message.src);
+impl<'a> Index<'a> {
+    fn new(entries: &'a [Entry]) -> Self {
+        let mut index = Self::default();
+        for entry in entries {
+            let BodyHeader { in_reply_to, kind, .. } = header(entry);
+            index.responses.entry((entry.dest, in_reply_to)).or_default().push(entry);
+            index.receivers.entry((entry.src, entry.sent, kind)).or_default().insert(entry.dest);
+        }
+        index
+    }
 
-    let timeout = world.answer_within();
-    find(timeout, &|entry| is_to_client(entry) && header(entry).in_reply_to == client_id)
-        .or_else(|| {
-            find(timeout, &|entry| own_id.is_some() && is_back(entry) && header(entry).in_reply_to == own_id)
-        })
-        // Nodes can also pair their messages by a field of their own.
-        .or_else(|| find(REACTION_MAX, &|entry| is_back(entry) && header(entry).in_reply_to.is_none()))
+    /// Whether a node sent a message of this type to several receivers at once.
+    fn is_replication(&self, message: &Entry) -> bool {
+        message.src.node().is_some()
+            && self.receivers[&(message.src, message.sent, header(message).kind)].len() > 1
+    }
+
+    /// Returns the responses to both deliveries of a message that forwards the `request` of a client.
+    fn responses(&self, message: &Entry, request: &Entry, timeout: Duration) -> Option<[&'a Entry; 2]> {
+        let find = |receiver, in_reply_to, wait, is_sender: &dyn Fn(Address) -> bool| {
+            let candidates = self.responses.get(&(receiver, in_reply_to))?;
+            let after = |at, id| {
+                let in_time = within(candidates, at, at + wait, |entry| entry.sent);
+                in_time.iter().copied().find(|entry| entry.id > id && is_sender(entry.src))
+            };
+            let first = after(message.received[0], message.id)?;
+            Some([first, after(message.received[1], first.id)?])
+        };
+        let back = |in_reply_to, wait| find(message.src, in_reply_to, wait, &|sender| sender == message.dest);
+
+        find(request.src, header(request).msg_id, timeout, &|sender| sender != request.dest)
+            .or_else(|| back(Some(header(message).msg_id?), timeout))
+            // Nodes can also pair their messages by a field of their own.
+            .or_else(|| back(None, REACTION_MAX))
+    }
 }
 
 fn client(world: &World, operation: &Invocation) -> Option<Address> {
