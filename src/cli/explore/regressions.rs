@@ -61,8 +61,7 @@ pub(super) fn run(
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
         plan.settings.search.separation = seeds.swarm.fixed.search.separation;
-        plan.settings.search.requires_write |=
-            seeds.swarm.fixed.search.requires_write && plan.settings.rate != Some(0.0);
+        plan.settings.search.requires_write |= seeds.swarm.fixed.search.requires_write;
         plan.settings.logging = args.job.logging.messages();
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);

@@ -184,8 +184,7 @@ impl Search {
             None => (self.fixed(driver)?, self.drawn(driver, &line.flags)),
         };
         // `--last` only reduces a known failure.
-        plan.settings.search.requires_write |=
-            driver.is_virtual() && plan.settings.rate != Some(0.0) && self.last.is_none();
+        plan.settings.search.requires_write |= driver.is_virtual() && self.last.is_none();
         plan.settings.faults.extend(drawn.short_stalls.then_some(Fault::Stall));
         let program = Program::new(&args.job, is_virtual, &plan, line)?;
         if let Some(last) = &self.last {
