@@ -83,8 +83,8 @@ pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
 }
 
-/// Describes each effect that most seeds have not shown, and refusals that were not checked.
-pub(super) fn unobserved(findings: &Findings) -> impl Iterator<Item = String> {
+/// Describes what a search could not check: effects that most seeds have not shown, and refusals beyond the limit.
+pub(super) fn unchecked(findings: &Findings) -> impl Iterator<Item = String> {
     let effects = findings.unobserved().map(|(effect, seeds)| {
         format!("never observed in {seeds} of {}: {effect}", counted(findings.seeds, "seed"))
     });

@@ -209,7 +209,7 @@ impl Merged {
         lines.extend(lines::outside_peers(&self.findings));
         lines.extend(lines::crossing(&self.findings));
         lines.extend(lines::without_clients(&self.findings));
-        lines.extend(lines::unobserved(&self.findings).map(|note| format!("  {note}")));
+        lines.extend(lines::unchecked(&self.findings).map(|note| format!("  {note}")));
         lines.extend(lines::unknown(unknown));
 
         lines.extend(self.missing().map(|parts| format!("missing shards: {parts}")));

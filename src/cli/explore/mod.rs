@@ -109,7 +109,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
             &findings.gaps,
-            &[line.warnings(), lines::unobserved(&findings).collect()].concat(),
+            &[line.warnings(), lines::unchecked(&findings).collect()].concat(),
         );
         let mut cases = vec![Case { name, took: started.elapsed(), outcome }];
         cases.extend(written.as_ref().err().map(|error| junit::error("--summary", error)));
@@ -219,7 +219,7 @@ fn search_and_print(
     if !is_brief || seeds.operations.is_none() {
         text.extend(lines::without_clients(findings));
     }
-    text.extend(lines::unobserved(findings).map(|note| format!("  {note}")));
+    text.extend(lines::unchecked(findings).map(|note| format!("  {note}")));
     if findings.seeds > 0 {
         let mut coverage = Coverage::new(&seeds.swarm.fixed, findings);
         if is_brief

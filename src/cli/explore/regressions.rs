@@ -67,7 +67,7 @@ pub(super) fn run(
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
         findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
-        findings.add_unchecked_refusals(&run.results);
+        findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         findings.gaps.extend(output.program.gap_of_saved(&file));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
@@ -125,7 +125,7 @@ fn name(file: &Path) -> String {
 pub(super) fn save(runner: &Runner<'_>, output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
     let folder = output.args.regressions.as_deref().filter(|_| !output.program.is_built_in())?;
     let lengthened = with_long_faults(runner, plan, finding);
-    if !lengthened.is_complete {
+    if lengthened.is_cut_short {
         print_note(&SHORT_FAULTS);
     }
     write(folder, &lengthened.plan, finding)

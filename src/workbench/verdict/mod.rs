@@ -136,6 +136,8 @@ pub struct Results {
     pub(crate) names: Arc<Names>,
     /// The gap of an error response that contradicts a valid history.
     pub(crate) wrong_refusal: Option<Gap>,
+    /// Whether the search for such a response has reached its limit.
+    pub(crate) has_unchecked_refusals: bool,
     is_test: bool,
     /// The workload's name.
     workload: &'static str,
@@ -177,6 +179,7 @@ pub struct Judgement {
     settings: Settings,
     names: Arc<Names>,
     wrong_refusal: Option<Gap>,
+    has_unchecked_refusals: bool,
 }
 
 impl Judgement {
@@ -242,15 +245,13 @@ impl Judgement {
                 notes.extend(evidence::kinds_without_success(history, workload));
             }
         }
-        let wrong_refusal = if verdict == Verdict::Valid {
+        let refusal = if verdict == Verdict::Valid {
             notes.extend(evidence::never_observed(history));
-            Gap::of_refusals(history, workload, settings, &names).unwrap_or_else(|note| {
-                notes.push(note);
-                None
-            })
+            Gap::of_refusals(history, workload, settings, &names)
         } else {
-            None
+            Ok(None)
         };
+        notes.extend(refusal.as_ref().err().cloned());
         notes.extend(workload.notes(history));
 
         let stats = count_operations(history, workload, settings, faults);
@@ -262,7 +263,8 @@ impl Judgement {
             workload: workload.name(),
             settings: settings.clone(),
             names,
-            wrong_refusal,
+            has_unchecked_refusals: refusal.is_err(),
+            wrong_refusal: refusal.unwrap_or_default(),
         }
     }
 
@@ -495,6 +497,7 @@ impl Results {
             repeated_answers: world.repeated_answers().clone(),
             stray_answers: world.stray_answers().clone(),
             wrong_refusal,
+            has_unchecked_refusals: judgement.has_unchecked_refusals,
             borrowed_names: world.borrowed_names().clone(),
             swapped: world.swapped(),
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),

@@ -11,9 +11,7 @@ use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
-use crate::workbench::verdict::Results;
 use crate::workbench::verdict::gap::Gaps;
-use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -125,10 +123,6 @@ impl Findings {
         for (text, &occurred) in &tried.sometimes {
             self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
         }
-    }
-
-    pub(crate) fn add_unchecked_refusals(&mut self, results: &Results) {
-        self.has_unchecked_refusals |= results.notes.iter().any(|note| note.starts_with(UNCHECKED_REFUSALS));
     }
 
     /// Adds a saved plan that has failed, as a failed seed.

@@ -19,8 +19,8 @@ const TIME_MAX: RealDuration = RealDuration::from_secs(10);
 /// A plan with longer faults.
 pub(crate) struct Lengthened {
     pub(crate) plan: Plan,
-    /// Whether each fault was tried before the time limit or a signal.
-    pub(crate) is_complete: bool,
+    /// Whether the time limit or a signal has ended the attempts.
+    pub(crate) is_cut_short: bool,
 }
 
 /// Returns the plan with each fault as long as it can be, while the test still has this failure.
@@ -30,7 +30,7 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
     let mut plan = reduced.clone();
     // With longer faults, a mended node can miss the required fraction of successes.
     if !runner.driver().is_virtual() || matches!(plan.settings.availability, Availability::AtLeast(_)) {
-        return Lengthened { plan, is_complete: true };
+        return Lengthened { plan, is_cut_short: false };
     }
 
     let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
@@ -61,7 +61,7 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             plan = longer;
         }
     }
-    Lengthened { plan, is_complete: reduced.settings.planned_faults.is_empty() || has_time() }
+    Lengthened { plan, is_cut_short: !reduced.settings.planned_faults.is_empty() && !has_time() }
 }
 
 fn length_of(plan: &Plan, index: usize) -> Duration {

@@ -278,7 +278,7 @@ impl<'a, O: Observer> Search<'a, O> {
         state.findings.add_counts(&tried);
         state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.as_deref()));
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
-        state.findings.add_unchecked_refusals(&run.results);
+        state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());
