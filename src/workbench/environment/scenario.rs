@@ -5,7 +5,6 @@
 use fastrand::Rng;
 
 use super::fault::Fault;
-use super::network::mix;
 
 /// What the random faults of a test concentrate on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,17 +52,11 @@ pub(crate) enum Scenario {
 }
 
 impl Scenario {
-    /// Returns the scenario of a seed, or a mixed test if the scenario needs other kinds of faults than these.
-    ///
-    /// The scenarios are dealt from a shuffled deck, so that even a short search has each of them.
-    pub(crate) fn draw(seed: u64, mut cards: Vec<Self>, kinds: &[Fault]) -> Self {
-        let size = cards.len() as u64;
-        Rng::with_seed(mix(seed / size)).shuffle(&mut cards);
-
-        let scenario = cards[usize::try_from(seed % size).expect("a deck is small")];
-        [scenario]
+    /// Returns this scenario, or another one if it needs other kinds of faults than these.
+    pub(crate) fn limited_to(self, kinds: &[Fault]) -> Self {
+        [self]
             .into_iter()
-            .chain(scenario.substitute())
+            .chain(self.substitute())
             .find(|scenario| scenario.is_possible(kinds))
             .unwrap_or(Self::Mixed)
     }
@@ -73,6 +66,7 @@ impl Scenario {
         match self {
             Self::ClockJumps => Some(Self::StaleLeader),
             Self::CopiesAfterRestarts => Some(Self::LateCopies),
+            Self::ExpiredCalls => Some(Self::Contention),
             _ => None,
         }
     }
@@ -147,7 +141,7 @@ mod tests {
     fn a_deck_has_clock_jumps_alone_or_else_another_stale_leader() {
         let count = |kinds: &[Fault], scenario| {
             let deck = [Scenario::StaleLeader, Scenario::StaleLeader, Scenario::ClockJumps];
-            (0..3).filter(|&seed| Scenario::draw(seed, deck.to_vec(), kinds) == scenario).count()
+            deck.iter().filter(|card| card.limited_to(kinds) == scenario).count()
         };
         let counts =
             |kinds| [Scenario::ClockJumps, Scenario::StaleLeader].map(|scenario| count(kinds, scenario));
@@ -159,7 +153,7 @@ mod tests {
 
     #[test]
     fn bridges_and_late_copies_need_no_kills() {
-        let draw = |scenario| Scenario::draw(0, vec![scenario], &[Fault::Partition, Fault::Duplicate]);
+        let draw = |scenario: Scenario| scenario.limited_to(&[Fault::Partition, Fault::Duplicate]);
         assert_eq!(draw(Scenario::Bridge), Scenario::Bridge);
         assert_eq!(draw(Scenario::CopiesAfterRestarts), Scenario::LateCopies);
         assert_eq!(draw(Scenario::RestartingBridge), Scenario::Mixed);

@@ -28,8 +28,14 @@ impl Behaviour {
     pub(crate) const UNKNOWN: Self =
         Self { writes_files: true, calls_services: true, peers: Peers::WithLeader };
 
-    /// Returns the scenarios of consecutive seeds. `must_agree` says that the nodes need one order of all writes.
-    pub(super) fn deck(self, must_agree: bool) -> Vec<Scenario> {
+    /// Returns the scenario of a seed. `must_agree` says that the nodes need one order of all writes.
+    pub(super) fn scenario(self, seed: u64, must_agree: bool) -> Scenario {
+        let deck = deal(&self.counts(must_agree));
+        deck[usize::try_from(seed % deck.len() as u64).expect("a deck is small")]
+    }
+
+    /// Returns the scenarios of a deck, each with its number of seeds.
+    fn counts(self, must_agree: bool) -> Vec<(Scenario, u8)> {
         let mut counts = match (self.peers, must_agree) {
             // A service can hold a lease.
             (Peers::Unused, true) if self.calls_services => {
@@ -54,9 +60,9 @@ impl Behaviour {
             // Owners of keys, a commit in two phases, or quorums.
             (Peers::Equal, true) => vec![
                 (Mixed, 3),
+                (Contention, 3),
                 (Losses, 3),
                 (SlowLinks, 3),
-                (Contention, 3),
                 (ExpiredCalls, 2),
                 (Takeovers, 1),
                 (LateCopies, 1),
@@ -77,6 +83,41 @@ impl Behaviour {
         if !must_agree {
             counts.push((FewOperations, 3));
         }
-        counts.into_iter().flat_map(|(scenario, seeds)| std::iter::repeat_n(scenario, seeds)).collect()
+        counts
+    }
+}
+
+/// Returns each scenario once, so that a short search has all of them, and then its other seeds at even distances.
+fn deal(counts: &[(Scenario, u8)]) -> Vec<Scenario> {
+    let mut cards = Vec::new();
+    for &(scenario, count) in counts {
+        cards.extend((0..count).map(|card| (f64::from(card) / f64::from(count), scenario)));
+    }
+    cards.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+    cards.into_iter().map(|(_, scenario)| scenario).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deck_begins_with_each_scenario_and_spreads_the_rest() {
+        assert_eq!(
+            deal(&[(Mixed, 3), (Losses, 1), (Bridge, 2), (Restarts, 3)]),
+            [Mixed, Losses, Bridge, Restarts, Mixed, Restarts, Bridge, Mixed, Restarts]
+        );
+    }
+
+    #[test]
+    fn any_seeds_that_fill_a_deck_have_all_its_cards() {
+        let counts = Behaviour::UNKNOWN.counts(true);
+        let size = deal(&counts).len();
+        for first in [0, 7, 1_000] {
+            let dealt = (first..).take(size).map(|seed| Behaviour::UNKNOWN.scenario(seed, true));
+            for &(scenario, count) in &counts {
+                assert_eq!(dealt.clone().filter(|&other| other == scenario).count(), usize::from(count));
+            }
+        }
     }
 }

@@ -189,7 +189,7 @@ impl Swarm {
         if !pace {
             return Scenario::Mixed;
         }
-        match Scenario::draw(seed, behaviour.deck(self.workload.may_need_a_leader()), kinds) {
+        match behaviour.scenario(seed, self.workload.may_need_a_leader()).limited_to(kinds) {
             Scenario::FewOperations if !(rate && time_limit) => Scenario::Mixed,
             // Two nodes have no bridge.
             scenario if scenario.has_bridge() && !self.drawn.nodes && self.fixed.nodes < 3 => Scenario::Mixed,

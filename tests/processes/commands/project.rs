@@ -78,7 +78,7 @@ fn flags_win() {
     assert_eq!(builds(&folder), 4);
 
     assert_eq!(
-        used_keys(&folder, "explore -w lin-kv --node raft --seeds 1 --nemesis none --rate 50 --time-limit 3"),
+        used_keys(&folder, "explore -w lin-kv --node raft --seeds 1 --rate 50 --time-limit 3"),
         "node-count"
     );
     assert!(

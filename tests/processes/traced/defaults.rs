@@ -107,9 +107,8 @@ fn a_search_splits_two_nodes_and_gives_a_task_many_requests_at_once() {
     };
     let is_split = |test: &Value| test["nodes"] == 2 && test["nemesis"] == json!(["partition"]);
     assert!(count("-w lin-kv --seeds 100", is_split) >= 2);
-    // These seeds are one deck of scenarios.
     assert_eq!(
-        count("--task 5b --seeds 24", |test| test["rate"].as_f64() >= Some(200.0) && test["workers"] == 12),
+        count("--task 5b --seeds 16", |test| test["rate"].as_f64() >= Some(200.0) && test["workers"] == 12),
         3
     );
 }
