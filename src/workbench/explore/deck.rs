@@ -31,7 +31,10 @@ impl Behaviour {
     /// Returns the scenario of a seed. `must_agree` says that the nodes need one order of all writes.
     pub(super) fn scenario(self, seed: u64, must_agree: bool) -> Scenario {
         let deck = deal(&self.counts(must_agree));
-        deck[usize::try_from(seed % deck.len() as u64).expect("a deck is small")]
+        let size = deck.len() as u64;
+        // Each round begins one card later. Otherwise a shard could get the same few cards in all rounds.
+        let card = (seed % size + seed / size) % size;
+        deck[usize::try_from(card).expect("a deck is small")]
     }
 
     /// Returns the scenarios of a deck, each with its number of seeds.
@@ -110,11 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn any_seeds_that_fill_a_deck_have_all_its_cards() {
+    fn each_round_and_each_shard_get_all_cards() {
         let counts = Behaviour::UNKNOWN.counts(true);
         let size = deal(&counts).len();
-        for first in [0, 7, 1_000] {
-            let dealt = (first..).take(size).map(|seed| Behaviour::UNKNOWN.scenario(seed, true));
+        for (first, step) in [(0, 1), (7 * size, 1), (3, size)] {
+            let seeds = (first..).step_by(step).take(size);
+            let dealt = seeds.map(|seed| Behaviour::UNKNOWN.scenario(seed as u64, true));
             for &(scenario, count) in &counts {
                 assert_eq!(dealt.clone().filter(|&other| other == scenario).count(), usize::from(count));
             }
