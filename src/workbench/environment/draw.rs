@@ -165,12 +165,14 @@ impl Draw<'_> {
         nodes
     }
 
-    /// Moves the busiest node to the front: for half of the varied faults, and in a scenario for two thirds.
+    /// Moves the busiest node to the front: for half of the varied faults, and in most scenarios for two thirds.
     fn aim(&mut self, nodes: &mut [usize]) {
         let is_aimed = match self.options.scenario {
             Scenario::Mixed | Scenario::FewOperations | Scenario::Contention => {
                 self.options.varies_faults && self.rng.bool()
             }
+            // Its faults leave a gap only if they all hit the leader.
+            Scenario::Handover => true,
             _ => self.rng.u8(..3) > 0,
         };
         if is_aimed && let Some(index) = nodes.iter().position(|&node| node == self.busiest) {
@@ -313,5 +315,24 @@ impl Pace {
 
     pub(super) fn pause(self, rng: &mut Rng) -> Duration {
         Duration::from_micros(rng.u64(..=self.longest_pause.as_micros()).max(1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_faults_of_a_handover_hit_the_busiest_node() {
+        let options =
+            SearchOptions { varies_faults: true, scenario: Scenario::Handover, ..Default::default() };
+        let rng = &mut Rng::with_seed(1);
+        for fault in [Fault::Partition, Fault::Loss, Fault::Reorder].repeat(20) {
+            let draw =
+                Draw { nodes: 0..3, free: Vec::new(), shapes: &[Shape::Halves], options, busiest: 1, rng };
+            let Injection { action, target } = draw.fault(fault).unwrap();
+            let links = action.links().unwrap();
+            assert!(links.contain(1, 0) && links.contain(1, 2) && !links.contain(0, 2), "{target}");
+        }
     }
 }

@@ -307,12 +307,13 @@ impl Choices {
                 operations: 400.0..=600.0,
                 latencies: &[10],
             },
+            // With a long latency, a pause more often begins during a call.
             Scenario::ExpiredCalls => Self {
                 nodes: &[2, 3],
                 clients_per_node: &[6],
                 seconds: &[12],
                 operations: 200.0..=400.0,
-                latencies: &[30, 100],
+                latencies: &[30, 100, 100, 100],
             },
             Scenario::Contention => Self {
                 nodes: &[1, 2, 3],
