@@ -218,6 +218,21 @@ mod tests {
     }
 
     #[test]
+    fn unchecked_refusals_of_one_shard_get_a_line() {
+        let mut merged = findings();
+        assert_eq!(unchecked(&merged).count(), 0);
+        for is_unchecked in [true, false] {
+            let mut shard = findings();
+            shard.has_unchecked_refusals = is_unchecked;
+            merged.add_shard(serde_json::from_value(json!(shard)).unwrap());
+        }
+        assert_eq!(
+            unchecked(&merged).collect::<Vec<_>>(),
+            ["errors 20 and 22 are not fully checked in some seeds: the check reached its limit"]
+        );
+    }
+
+    #[test]
     fn an_unknown_result_counts_the_seeds_that_were_too_short() {
         let unknown = json!({"unknown": 2, "harmless_unknown": 1, "unknown_reasons": []});
         let mut findings = Findings::default();
