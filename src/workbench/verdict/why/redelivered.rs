@@ -62,12 +62,14 @@ pub(super) fn of_register(world: &World, wrong: usize, names: &Names) -> Option<
     let mut effects: Vec<_> = copies.iter().filter_map(|copy| Some((copy, copy.effect(history)?))).collect();
     effects.sort_by_key(|(_, effect)| effect.interval.invoked);
 
-    // A `cas` can depend on an earlier copy, so each suspect is tried with the copies before it.
-    let mut earlier: Vec<_> = effects.iter().filter(|(_, effect)| has_same_key(effect, misfit)).collect();
-    earlier.retain(|(_, effect)| effect.interval.invoked <= misfit.interval.completed);
-    let fits = |count: usize| fits_with(world, misfit, earlier[..count].iter().map(|(_, effect)| effect));
-    let mut counts = (1..=earlier.len()).rev().take(SUSPECTS_MAX);
-    let (cause, _) = earlier[counts.find(|&count| fits(count) && !fits(count - 1))? - 1];
+    let (suspects, earlier): (Vec<&Redelivery<'_>>, Vec<&Invocation>) = effects
+        .iter()
+        .filter(|(_, effect)| {
+            has_same_key(effect, misfit) && effect.interval.invoked <= misfit.interval.completed
+        })
+        .map(|(copy, effect)| (*copy, effect))
+        .unzip();
+    let cause = suspects[last_needed(world, misfit, &earlier)?];
 
     let all = in_order(history.iter().chain(effects.iter().map(|(_, effect)| effect)));
     let is_explained = cause.can_affect(world, misfit)
@@ -76,17 +78,33 @@ pub(super) fn of_register(world: &World, wrong: usize, names: &Names) -> Option<
     is_explained.then(|| cause.explain(world, names, wrong, proof))
 }
 
-/// Whether further operations make the key of `misfit` linearizable up to its response.
-fn fits_with<'a>(
-    world: &'a World,
-    misfit: &Invocation,
-    further: impl Iterator<Item = &'a Invocation>,
-) -> bool {
-    let of_key = in_order(world.history().iter().filter(|other| has_same_key(other, misfit)).chain(further));
-    let wrong = world.workload().check(&of_key, world.settings()).first_witnesses(&of_key);
-    wrong.iter().all(|&index| {
+/// Returns the index of the last effect with which `misfit` fits, and without which it does not.
+///
+/// A `cas` can depend on an earlier copy, so each effect is tried with those before it.
+fn last_needed(world: &World, misfit: &Invocation, effects: &[&Invocation]) -> Option<usize> {
+    let fits =
+        |count: usize| if count == 0 { Some(false) } else { fits_with(world, misfit, &effects[..count]) };
+    let mut fits_with_it = fits(effects.len())?;
+    for index in (0..effects.len()).rev().take(SUSPECTS_MAX) {
+        let fits_without_it = fits(index)?;
+        if fits_with_it && !fits_without_it {
+            return Some(index);
+        }
+        fits_with_it = fits_without_it;
+    }
+    None
+}
+
+/// Whether further operations make the key of `misfit` linearizable up to its response; `None` at the limit of the check.
+fn fits_with(world: &World, misfit: &Invocation, further: &[&Invocation]) -> Option<bool> {
+    let recorded = world.history().iter().filter(|other| has_same_key(other, misfit));
+    let of_key = in_order(recorded.chain(further.iter().copied()));
+    let finding = world.workload().check(&of_key, world.settings());
+    let is_later = |index: usize| {
         of_key[index] != *misfit && of_key[index].interval.completed >= misfit.interval.completed
-    })
+    };
+    (finding.verdict() != Verdict::Unknown)
+        .then(|| finding.first_witnesses(&of_key).into_iter().all(is_later))
 }
 
 fn has_same_key(one: &Invocation, other: &Invocation) -> bool {
@@ -157,6 +175,9 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
     let requests = write_requests(world);
     let index = Index::new(world.journal().entries());
     let found = duplicated.filter_map(|message| {
+        if header(message).in_reply_to.is_some() || index.is_replication(message) {
+            return None;
+        }
         let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
         // Several writes can have the same arguments.
         let earlier = alike.iter().filter(|(_, request)| request.id < message.id);
@@ -164,9 +185,6 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
             let is_open = message.sent <= world.history()[write].interval.completed;
             ([request.src, request.dest].contains(&message.src), is_open)
         })?;
-        if header(message).in_reply_to.is_some() || index.is_replication(message) {
-            return None;
-        }
         let responses = index.responses(message, request, world.answer_within())?;
         Some(Redelivery { write, message, responses })
     });
