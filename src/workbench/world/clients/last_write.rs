@@ -13,9 +13,8 @@ use crate::workbench::workload::{by_name, generate_writes};
 impl Clients {
     /// Whether a test whose nodes have passed the probes ends with a write.
     pub(super) fn needs_last_write(&self) -> bool {
-        // The operations of a plan do not depend on its rate.
-        let is_idle = self.settings.rate == Some(0.0)
-            && self.operations.history.iter().all(|invocation| invocation.is_final || invocation.is_probe);
+        // The rate does not apply to a list of operations, which a reduction can leave empty.
+        let is_idle = self.schedule.script.is_none() && self.settings.rate == Some(0.0);
         // A node without a client can be the leader, and the writes of a user's workload are unknown.
         self.settings.search.requires_write
             && !is_idle

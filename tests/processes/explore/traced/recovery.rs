@@ -112,19 +112,24 @@ fn a_search_adds_the_last_write_to_the_plan_of_a_test() {
 }
 
 #[test]
-fn the_rate_0_omits_the_last_write_only_without_planned_operations() {
+fn the_rate_0_omits_the_last_write_only_without_a_list_of_operations() {
     let Some(root) = with_node("rate-0", STORE) else { return };
     let search = |operations: &str, status| {
         let plan = format!(
             r#"{{"workload": "lin-kv", "nodes": 1, "rate": 0, "time_limit": "1s",
-                "faults": ["kill n0 at 0.5s for 0.01s"], "operations": [{operations}]}}"#
+                "faults": ["kill n0 at 0.5s for 0.01s"], "operations": {operations}}}"#
         );
         fs::write(root.join("plan.json"), plan).unwrap();
-        run_in(&root, "explore --plan plan.json --seeds 1 --shrink 0 --bin ./node.py -- read-only", status)
+        run_in(
+            &root,
+            "explore --plan plan.json --seeds 1 --shrink 0 --strict --bin ./node.py -- read-only",
+            status,
+        )
     };
-    let write = r#"{"at": "0.1s", "worker": 0, "f": "write", "value": [0, 1]}"#;
+    let write = r#"[{"at": "0.1s", "worker": 0, "f": "write", "value": [0, 1]}]"#;
     assert!(search(write, 1).contains("stale lock"));
-    assert!(!search("", 2).contains("stale lock"));
+    assert!(search("[]", 1).contains("stale lock"));
+    assert!(!search("null", 2).contains("stale lock"));
 }
 
 #[test]
