@@ -219,7 +219,7 @@ impl Draw<'_> {
             // Some messages have to arrive, and others not.
             Scenario::Handover => 0.6,
             Scenario::Losses => self.one_of([0.1, 0.15, 0.2]),
-            Scenario::SlowLinks => 0.02,
+            Scenario::SlowLinks => self.one_of([0.03, 0.1]),
             _ if self.options.varies_faults => self.one_of(RATES),
             _ => RATE,
         }

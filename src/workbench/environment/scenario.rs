@@ -61,7 +61,7 @@ impl Scenario {
             .unwrap_or(Self::Mixed)
     }
 
-    /// Returns a scenario that tests the same mechanism with other kinds of faults.
+    /// Returns the most similar scenario that needs other kinds of faults.
     const fn substitute(self) -> Option<Self> {
         match self {
             Self::ClockJumps => Some(Self::StaleLeader),
@@ -157,5 +157,10 @@ mod tests {
         assert_eq!(draw(Scenario::Bridge), Scenario::Bridge);
         assert_eq!(draw(Scenario::CopiesAfterRestarts), Scenario::LateCopies);
         assert_eq!(draw(Scenario::RestartingBridge), Scenario::Mixed);
+    }
+
+    #[test]
+    fn threads_still_race_without_pauses() {
+        assert_eq!(Scenario::ExpiredCalls.limited_to(&[]), Scenario::Contention);
     }
 }

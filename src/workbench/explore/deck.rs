@@ -32,7 +32,7 @@ impl Behaviour {
     pub(super) fn scenario(self, seed: u64, must_agree: bool) -> Scenario {
         let deck = deal(&self.counts(must_agree));
         let size = deck.len() as u64;
-        // Each round begins one card later. Otherwise a shard could get the same few cards in all rounds.
+        // Each round begins one card later. Otherwise one of a few shards could get all slow scenarios.
         let card = (seed % size + seed / size) % size;
         deck[usize::try_from(card).expect("a deck is small")]
     }
@@ -64,8 +64,8 @@ impl Behaviour {
             (Peers::Equal, true) => vec![
                 (Mixed, 3),
                 (Contention, 3),
-                (Losses, 3),
-                (SlowLinks, 3),
+                (Losses, 2),
+                (SlowLinks, 6),
                 (ExpiredCalls, 2),
                 (Takeovers, 1),
                 (LateCopies, 1),
@@ -90,7 +90,7 @@ impl Behaviour {
     }
 }
 
-/// Returns each scenario once, so that a short search has all of them, and then its other seeds at even distances.
+/// Returns one card of each row, so that the first seeds have all scenarios, and then its others at even distances.
 fn deal(counts: &[(Scenario, u8)]) -> Vec<Scenario> {
     let mut cards = Vec::new();
     for &(scenario, count) in counts {
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn each_round_and_each_shard_get_all_cards() {
+    fn each_round_has_all_cards_and_so_has_one_place_of_all_rounds() {
         let counts = Behaviour::UNKNOWN.counts(true);
         let size = deal(&counts).len();
         for (first, step) in [(0, 1), (7 * size, 1), (3, size)] {

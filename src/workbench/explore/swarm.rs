@@ -250,7 +250,7 @@ impl Choices {
                 operations: 140.0..=280.0,
                 latencies: &[1, 10, 10],
             },
-            Scenario::SlowLinks => Self { latencies: &[100], ..Self::of(Scenario::Losses) },
+            Scenario::SlowLinks => Self { seconds: &[24], latencies: &[100], ..Self::of(Scenario::Losses) },
             // With fewer clients, nearly all of them wait for a timeout.
             Scenario::Takeovers => Self {
                 nodes: &[3, 3, 3, 3, 5],
