@@ -296,7 +296,7 @@ for line in sys.stdin:
     let root = folder("set-up");
     let Some(()) = python(&root.join("node.py"), SERVER) else { return };
     let flags = "-w echo --node-count 2 --nemesis none --rate 5 --time-limit 1";
-    let latencies = seeds(&root, &format!("{flags} --seeds 8")).into_iter();
+    let latencies = seeds(&root, &format!("{flags} --seeds 10")).into_iter();
     assert!(latencies.filter_map(|seed| seed["settings"]["latency_us"].as_u64()).max() >= Some(100_000));
     run_in(&root, &format!("explore {flags} --seeds 1 --shrink 0 --latency 100 --bin ./node.py"), 1);
 
