@@ -50,7 +50,8 @@ impl Behaviour {
             (Peers::WithLeader, true) => vec![
                 (Mixed, 3),
                 (Losses, 1),
-                (Takeovers, 5),
+                // They keep their share of a deck that also has the cards for services.
+                (Takeovers, if self.calls_services { 6 } else { 5 }),
                 (LateCopies, 6),
                 (CopiesAfterRestarts, 1),
                 (Handover, 3),
