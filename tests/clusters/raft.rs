@@ -8,6 +8,7 @@ use messenger::nodes::raft::{Bug, Raft};
 use messenger::workbench::checker::Verdict;
 use messenger::workbench::fault::Fault;
 use messenger::workbench::network::{Distribution, Latency};
+use messenger::workbench::plan::Plan;
 use messenger::workbench::settings::Settings;
 use messenger::workbench::simulation;
 use messenger::workbench::verdict::Results;
@@ -122,6 +123,26 @@ fn is_linearizable_under_partition_kill_pause_loss_and_duplication() {
     println!("{succeeded} of {invoked} operations succeeded");
     // Half of the time there is no connected majority.
     assert!(succeeded * 2 > invoked, "{succeeded} of {invoked}");
+}
+
+/// n0 leads twice, and copies of its first heartbeats arrive in its second term. Then n1 takes over.
+#[test]
+fn a_response_to_a_heartbeat_of_an_old_term_proves_no_read() {
+    let plan = r#"{"workload": "lin-kv", "seed": 1172378293566656141, "nodes": 3, "workers": 2,
+        "time_limit": "5.229692s", "latency": "0s",
+        "faults": ["duplicate 1 4s at 0s", "partition n0|n1,n2 at 2.014669s for 0.409125s",
+            "partition n2|n0,n1 at 3.812223s for 0.427237s", "partition n0|n1,n2 at 4.806568s"],
+        "operations": [{"at": "4.646972s", "worker": 0, "f": "write", "value": [1, 93]},
+            {"at": "5.171332s", "worker": 1, "f": "cas", "value": [1, [93, 102]]},
+            {"at": "5.228692s", "worker": 0, "f": "read", "value": [1, null]}]}"#;
+    let mut world = World::of_plan(Plan::from_json(plan).unwrap()).unwrap();
+    simulate(&mut world, None, false);
+
+    let results = Results::of(&world);
+    assert!(is_valid(&results), "{:#?}", results.explain());
+    // Both writes succeed, and n0 is deposed while the read waits.
+    assert_eq!((results.stats.all.ok, results.stats.all.fail), (2, 1));
+    assert!(format!("{:?}", world.history()[2].outcome).contains("this leader was deposed"));
 }
 
 /// With the settings that find the planted bugs.

@@ -260,7 +260,7 @@ impl Server {
                 } else {
                     Err(0)
                 };
-                self.send_append_result(src, result, round);
+                self.send_append_result(src, term, result, round);
             }
             Message::InstallSnapshot { term, last_included_index, last_included_term, registers, round } => {
                 let result = if self.follow(src, term) {
@@ -269,7 +269,7 @@ impl Server {
                 } else {
                     Err(0)
                 };
-                self.send_append_result(src, result, round);
+                self.send_append_result(src, term, result, round);
             }
             Message::AppendResult { term, is_refused, match_index, round } => {
                 self.handle_append_result(src, term, is_refused, match_index, round);
@@ -464,7 +464,9 @@ impl Server {
     }
 
     #[inline]
-    fn send_append_result(&mut self, leader: &str, result: Result<Index, Index>, round: u64) {
+    fn send_append_result(&mut self, leader: &str, term: Term, result: Result<Index, Index>, round: u64) {
+        // Each term counts its own rounds. If the sender leads again, an old round would prove reads that it has not got yet.
+        let round = if term == self.current_term { round } else { 0 };
         let is_refused = result.is_err();
         let (Ok(match_index) | Err(match_index)) = result;
         self.send(leader, Message::AppendResult { term: self.current_term, is_refused, match_index, round });
