@@ -173,9 +173,14 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
     }
 
     let requests = write_requests(world);
+    if requests.is_empty() {
+        return Vec::new();
+    }
+
     let index = Index::new(world.journal().entries());
     let found = duplicated.filter_map(|message| {
-        if header(message).in_reply_to.is_some() || index.is_replication(message) {
+        let BodyHeader { in_reply_to, kind, .. } = header(message);
+        if in_reply_to.is_some() || index.is_replication(message, kind) {
             return None;
         }
         let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
@@ -230,9 +235,8 @@ impl<'a> Index<'a> {
     }
 
     /// Whether a node sent a message of this type to several receivers at once.
-    fn is_replication(&self, message: &Entry) -> bool {
-        message.src.node().is_some()
-            && self.receivers[&(message.src, message.sent, header(message).kind)].len() > 1
+    fn is_replication(&self, message: &Entry, kind: String) -> bool {
+        message.src.node().is_some() && self.receivers[&(message.src, message.sent, kind)].len() > 1
     }
 
     /// Returns the responses to both deliveries of a message that forwards the `request` of a client.
