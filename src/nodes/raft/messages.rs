@@ -34,6 +34,8 @@ pub(super) enum Message {
         round: u64,
     },
     /// `match_index` is the last index at which the logs agree. If `is_refused`, it is an upper bound of that index.
+    ///
+    /// For a request of an old term, `match_index` and `round` are 0.
     AppendResult {
         term: Term,
         is_refused: bool,

@@ -464,9 +464,15 @@ impl Server {
     }
 
     #[inline]
-    fn send_append_result(&mut self, leader: &str, term: Term, result: Result<Index, Index>, round: u64) {
-        // Each term counts its own rounds. If the sender leads again, an old round would prove reads that it has not got yet.
-        let round = if term == self.current_term { round } else { 0 };
+    fn send_append_result(
+        &mut self,
+        leader: &str,
+        request_term: Term,
+        result: Result<Index, Index>,
+        round: u64,
+    ) {
+        // Rounds restart in each term. If the sender leads again, an old round would count as proof for later reads.
+        let round = if request_term == self.current_term { round } else { 0 };
         let is_refused = result.is_err();
         let (Ok(match_index) | Err(match_index)) = result;
         self.send(leader, Message::AppendResult { term: self.current_term, is_refused, match_index, round });
