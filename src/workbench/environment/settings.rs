@@ -258,6 +258,11 @@ impl Settings {
         self.faults.iter().copied().chain(planned).any(matches)
     }
 
+    /// Whether the rate keeps the clients from starting operations. It does not apply to a list of planned operations.
+    pub(crate) fn has_idle_clients(&self, has_planned_operations: bool) -> bool {
+        !has_planned_operations && self.rate == Some(0.0)
+    }
+
     /// About the time that Maelstrom leaves between `init_ok` and the first request.
     pub(crate) const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
 

@@ -166,7 +166,7 @@ impl Gaps {
     /// Returns the gaps that the settings of a test show.
     pub(crate) fn of_settings(settings: &Settings, planned: Option<&[PlannedOperation]>) -> Self {
         let mut gaps = Self::default();
-        if planned.is_none() && settings.rate == Some(0.0) {
+        if settings.has_idle_clients(planned.is_some()) {
             gaps.add(Gap::NoOperation);
         }
         // A reduction removes the clients that a failure does not need.

@@ -13,11 +13,9 @@ use crate::workbench::workload::{by_name, generate_writes};
 impl Clients {
     /// Whether a test whose nodes have passed the probes ends with a write.
     pub(super) fn needs_last_write(&self) -> bool {
-        // The rate does not apply to a list of operations, which a reduction can leave empty.
-        let is_idle = self.schedule.script.is_none() && self.settings.rate == Some(0.0);
         // A node without a client can be the leader, and the writes of a user's workload are unknown.
         self.settings.search.requires_write
-            && !is_idle
+            && !self.settings.has_idle_clients(self.schedule.script.is_some())
             && self.workers.len() >= self.settings.nodes
             && by_name(self.workload.name()).is_some()
     }
