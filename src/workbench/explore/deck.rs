@@ -50,7 +50,7 @@ impl Behaviour {
             (Peers::WithLeader, true) => vec![
                 (Mixed, 3),
                 (Losses, 1),
-                // They keep their share of a deck that also has the cards for services.
+                // Takeovers keep their share of a deck that also has the cards for services.
                 (Takeovers, if self.calls_services { 6 } else { 5 }),
                 (LateCopies, 6),
                 (CopiesAfterRestarts, 1),
@@ -91,7 +91,7 @@ impl Behaviour {
     }
 }
 
-/// Returns one card of each row, so that the first seeds have all scenarios, and then its others at even distances.
+/// Spreads the cards of each scenario evenly over the deck. The deck begins with one card of each, for short searches.
 fn deal(counts: &[(Scenario, u8)]) -> Vec<Scenario> {
     let mut cards = Vec::new();
     for &(scenario, count) in counts {
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn each_round_has_all_cards_and_so_has_one_place_of_all_rounds() {
+    fn a_round_and_a_shard_both_get_the_whole_deck() {
         let counts = Behaviour::UNKNOWN.counts(true);
         let size = deal(&counts).len();
         for (first, step) in [(0, 1), (7 * size, 1), (3, size)] {
