@@ -6,12 +6,15 @@ use super::recovery::run_with_long_recovery;
 use super::runner::Runner;
 use crate::time::Duration;
 use crate::workbench::checker::stats::Availability;
-use crate::workbench::environment::fault::PlannedFault;
+use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::explore::signature;
 use crate::workbench::world::plan::Plan;
 
 /// The lengths to try, in milliseconds. After a longer fault, a mended node could miss the timeout of a client.
 const LENGTHS: [u64; 3] = [4_000, 1_500, 500];
+
+/// Maximum operations of a fault before which a longer wait is tried.
+const WAITS_MAX: usize = 3;
 
 /// Real time for all tests. A plan with many faults keeps its first ones short.
 const TIME_MAX: RealDuration = RealDuration::from_secs(10);
@@ -36,9 +39,9 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
     let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
     let started = Instant::now();
     let has_time = || started.elapsed() < TIME_MAX && !runner.is_stopped();
-    let still_fails = |plan: &Plan| {
+    let still_fails = |plan: &Plan, length_max: Duration| {
         // A fault also grows with the faults that it overlaps.
-        let is_too_long = |index| length_of(plan, index) > lengths[0].max(length_of(reduced, index));
+        let is_too_long = |index| length_of(plan, index) > length_max.max(length_of(reduced, index));
         if !has_time()
             || (0..plan.settings.planned_faults.len()).any(is_too_long)
             || plan.settings.check().is_err()
@@ -52,14 +55,25 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             && has_time()
     };
 
-    for index in (0..plan.settings.planned_faults.len()).rev() {
-        if let Some(earlier) = with_earlier_start(&plan, index).filter(still_fails) {
-            plan = earlier;
-        }
-        let mut longer = lengths.into_iter().filter_map(|length| with_length(&plan, index, length));
-        if let Some(longer) = longer.find(still_fails) {
-            plan = longer;
-        }
+    let [longest, ..] = lengths;
+    let faults = (0..plan.settings.planned_faults.len()).rev();
+    for index in faults.clone() {
+        let fails = |plan: &Plan| still_fails(plan, longest);
+        plan = with_earlier_start(&plan, index).filter(fails).unwrap_or(plan);
+        let longer = lengths.into_iter().flat_map(|length| with_length(&plan, index, length)).find(fails);
+        plan = longer.unwrap_or(plan);
+    }
+
+    // A timer can also run from the start of a fault to an operation, as that of an election does.
+    for index in faults {
+        let fails = |plan: &Plan| still_fails(plan, longest + longest);
+        plan = lengths
+            .into_iter()
+            .filter_map(|delay| with_delay(&plan, index, delay))
+            .find(fails)
+            .unwrap_or(plan);
+        let later = lengths.into_iter().flat_map(|wait| with_wait(&plan, index, wait)).find(fails);
+        plan = later.unwrap_or(plan);
     }
     Lengthened { plan, is_cut_short: !reduced.settings.planned_faults.is_empty() && !has_time() }
 }
@@ -70,28 +84,62 @@ fn length_of(plan: &Plan, index: usize) -> Duration {
     lasts.map_or(rest, |lasts| lasts.min(rest))
 }
 
+/// Returns the times of the operations.
+fn starts(plan: &Plan) -> impl Iterator<Item = Duration> {
+    plan.operations.iter().flatten().map(|operation| operation.at)
+}
+
 /// Begins a fault of the network with the operation before it, whose messages a quicker node sends earlier.
 fn with_earlier_start(plan: &Plan, index: usize) -> Option<Plan> {
     let mut earlier = plan.clone();
     let fault = &mut earlier.settings.planned_faults[index];
     fault.action.links()?;
-    let starts = plan.operations.iter().flatten().map(|operation| operation.at);
-    let at = starts.filter(|&at| at < fault.at).max()?;
+    let at = starts(plan).filter(|&at| at < fault.at).max()?;
 
     fault.lasts = fault.lasts.map(|lasts| lasts + (fault.at - at));
     fault.at = at;
     Some(earlier)
 }
 
-/// Inserts time before the end of a fault, so that all events keep their order. Returns `None` if it has this length.
-fn with_length(plan: &Plan, index: usize, length: Duration) -> Option<Plan> {
+/// Returns the plans in which a shorter fault has this length. First it moves the later events, then it covers them.
+fn with_length(plan: &Plan, index: usize, length: Duration) -> Vec<Plan> {
     let at = plan.settings.planned_faults[index].at;
     let end = at + length_of(plan, index);
     if end >= at + length {
-        return None;
+        return Vec::new();
     }
 
-    let moved = |time: Duration| if time < end { time } else { time + (at + length - end) };
+    let mut plans = vec![with_moved_events(plan, end, at + length)];
+    if starts(plan).any(|start| (end..at + length).contains(&start)) {
+        let mut covering = plan.clone();
+        covering.settings.planned_faults[index].lasts = Some(length);
+        covering.settings.time_limit = plan.settings.time_limit.max(at + length);
+        plans.push(covering);
+    }
+    plans
+}
+
+/// Raises the latency of a `slow` fault.
+fn with_delay(plan: &Plan, index: usize, delay: Duration) -> Option<Plan> {
+    let mut slower = plan.clone();
+    match &mut slower.settings.planned_faults[index].action {
+        Action::Slow(latency, _) if *latency < delay => *latency = delay,
+        _ => return None,
+    }
+    Some(slower)
+}
+
+/// Returns the plans in which one of the first operations during a fault starts `wait` after its start.
+fn with_wait(plan: &Plan, index: usize, wait: Duration) -> Vec<Plan> {
+    let at = plan.settings.planned_faults[index].at;
+    let end = at + length_of(plan, index).min(wait);
+    let early = starts(plan).filter(|&start| at < start && start < end);
+    early.take(WAITS_MAX).map(|start| with_moved_events(plan, start, at + wait)).collect()
+}
+
+/// Inserts time before `from`, so that its events are at `to`, and all events keep their order.
+fn with_moved_events(plan: &Plan, from: Duration, to: Duration) -> Plan {
+    let moved = |time: Duration| if time < from { time } else { time + (to - from) };
     let mut longer = plan.clone();
     longer.settings.time_limit = moved(plan.settings.time_limit);
     for operation in longer.operations.iter_mut().flatten() {
@@ -101,7 +149,7 @@ fn with_length(plan: &Plan, index: usize, length: Duration) -> Option<Plan> {
         fault.lasts = fault.lasts.map(|lasts| moved(fault.at + lasts) - moved(fault.at));
         fault.at = moved(fault.at);
     }
-    Some(longer)
+    longer
 }
 
 #[cfg(test)]
@@ -119,17 +167,39 @@ mod tests {
         plan.settings.planned_faults.iter().map(ToString::to_string).collect()
     }
 
+    fn micros(plan: &Plan) -> Vec<u64> {
+        starts(plan).map(Duration::as_micros).collect()
+    }
+
     #[test]
     fn a_longer_fault_keeps_the_order_of_all_events() {
-        let longer = with_length(&plan(), 0, Duration::from_millis(1_500)).unwrap();
+        let longer = with_length(&plan(), 0, Duration::from_millis(1_500)).remove(0);
         assert_eq!(
             faults(&longer),
             ["partition n0|n1 at 1s for 1.5s", "pause n2 at 0s for 3s", "kill n1 at 3s"]
         );
-        let starts = longer.operations.iter().flatten().map(|operation| operation.at.as_micros());
-        assert_eq!(starts.collect::<Vec<_>>(), [500_000, 2_500_000]);
+        assert_eq!(micros(&longer), [500_000, 2_500_000]);
         assert_eq!(longer.settings.time_limit, Duration::from_secs(4));
-        assert!(with_length(&plan(), 2, Duration::from_secs(1)).is_none());
+        assert!(with_length(&plan(), 2, Duration::from_secs(1)).is_empty());
+    }
+
+    #[test]
+    fn a_longer_fault_can_cover_the_next_operations() {
+        let covering = with_length(&plan(), 0, Duration::from_secs(4)).remove(1);
+        assert_eq!(faults(&covering)[0], "partition n0|n1 at 1s for 4s");
+        assert_eq!(micros(&covering), micros(&plan()));
+        assert_eq!(covering.settings.time_limit, Duration::from_secs(5));
+    }
+
+    #[test]
+    fn each_of_the_first_operations_of_a_fault_can_wait() {
+        let (mut plan, wait) = (plan(), Duration::from_secs(4));
+        let later: Vec<_> = with_wait(&plan, 1, wait).iter().map(micros).collect();
+        assert_eq!(later, [[4_000_000, 5_000_000], [500_000, 4_000_000]]);
+        assert!(with_wait(&plan, 0, wait).is_empty());
+
+        plan.operations.as_mut().unwrap().extend_from_within(..);
+        assert_eq!(with_wait(&plan, 1, wait).len(), WAITS_MAX);
     }
 
     #[test]
