@@ -16,6 +16,7 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::shrink::{Options, Shrunk, shrink_with};
+use crate::workbench::explore::signature::Signature;
 use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
 use crate::workbench::interrupt;
 use crate::workbench::world::plan::Plan;
@@ -201,7 +202,10 @@ impl Reducer<'_> {
             Driver::RealTime => (1, self.limits.jobs.div_ceil(2)),
         };
         let skips_passed = self.runner.driver() == Driver::Traced;
-        let options = Options { seeds, has_fixed_nodes: self.limits.keeps_nodes, skips_passed, hints };
+        // A mended node can still need peers to serve a request.
+        let has_fixed_nodes =
+            self.limits.keeps_nodes || self.failure.signature == Signature::NeverServed.to_string();
+        let options = Options { seeds, has_fixed_nodes, skips_passed, hints };
         let has_time = || self.is_before(time);
         let still_fails = |plan: &Plan| self.fails_while(plan, &has_time);
         let mut shrunk =
