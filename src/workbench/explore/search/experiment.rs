@@ -12,10 +12,13 @@ use super::runner::{Run, Runner};
 use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
 use crate::workbench::events::state::Update;
 use crate::workbench::events::{EventKind, events};
+use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{printable, seconds};
+use crate::workbench::verdict::why::NO_DUPLICATES;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -52,11 +55,15 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run, has_ti
 
     let in_states = Difference::first(&with.states, &without.states);
     let Some(difference) = in_states.or_else(|| Difference::first(&with.sent, &without.sent)) else { return };
-    failed.results.experiment = vec![format!("without `{fault}` the test is valid")];
-
-    // The wrong response differs in each experiment, and the finding already has it.
     let history = failed.world.history();
     let wrong = failed.results.offending(history).first().and_then(|&index| history.get(index));
+    let is_unexplained_duplicate = fault.action.fault() == Fault::Duplicate
+        && failed.results.why.is_empty()
+        && wrong.is_some_and(|wrong| has_phase_of(&valid.world, wrong));
+    let remark = if is_unexplained_duplicate { format!(". {NO_DUPLICATES}") } else { String::new() };
+    failed.results.experiment = vec![format!("without `{fault}` the test is valid{remark}")];
+
+    // The wrong response differs in each experiment, and the finding already has it.
     let Difference { stream, outputs, .. } = difference;
     let at = outputs[0].unwrap_or(difference.earlier).at;
     let (time, wrong) =
@@ -67,6 +74,12 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run, has_ti
         failed.results.difference = Some((stream.node, at));
         failed.results.experiment.extend(difference.describe());
     }
+}
+
+/// Whether a test has the phase of an operation. A fault can be necessary only because probes and reads follow it.
+fn has_phase_of(world: &World, operation: &Invocation) -> bool {
+    let phase = |invocation: &Invocation| (invocation.is_probe, invocation.is_final);
+    world.history().iter().any(|other| phase(other) == phase(operation))
 }
 
 /// Outputs whose order does not depend on the timing of other outputs.

@@ -35,6 +35,8 @@ mod unresponsive;
 use std::collections::BTreeSet;
 
 use self::evidence::Evidence;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) use self::reason::NO_DUPLICATES;
 pub use self::reason::Why;
 use crate::time::Instant;
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};

@@ -35,7 +35,7 @@ pub(super) const APPLY_ONCE: &str =
     "a call can take effect twice: give each write an id, and apply each id once";
 
 /// Follows each cause that is a duplicate.
-pub(super) const NO_DUPLICATES: &str = "Maelstrom never duplicates a message: to omit this fault, choose faults without \
+pub(crate) const NO_DUPLICATES: &str = "Maelstrom never duplicates a message: to omit this fault, choose faults without \
      `duplicate`, such as `--nemesis partition`";
 
 impl Why {
