@@ -66,6 +66,26 @@ for message in map(json.loads, sys.stdin):
     send(message['src'], type=body['type'] + '_ok', in_reply_to=body['msg_id'], **fields)
 ";
 
+/// A register on n0, to which n1 forwards. After the seconds of its argument without a heartbeat, n1 uses its own one.
+const TAKEOVER: &str = "
+import json, sys, threading, time
+registers, me, heard = {}, None, time.time()
+def send(**message): sys.stdout.write(json.dumps(message) + '\\n'); sys.stdout.flush()
+def beat():
+    while not time.sleep(0.2):
+        if me == 'n0': send(src=me, dest='n1', body=dict(type='heartbeat'))
+threading.Thread(target=beat, daemon=True).start()
+for message in map(json.loads, sys.stdin):
+    me, body, fields = message['dest'], message['body'], {}
+    kind, key = body['type'], body.get('key')
+    if kind == 'heartbeat': heard = time.time(); continue
+    if kind != 'init' and me != 'n0' and time.time() < heard + float(sys.argv[1]):
+        send(**{**message, 'dest': 'n0'}); continue
+    if kind == 'write': registers[key] = body['value']
+    if kind == 'read': fields = dict(value=registers[key]) if key in registers else dict(type='error', code=20)
+    send(src=me, dest=message['src'], body={'type': kind + '_ok', 'in_reply_to': body['msg_id'], **fields})
+";
+
 const SEARCH: &str = "explore --jobs 1 --seeds 1 --shrink 0 --rate 20 --bin ./node.py";
 const WITH_KILLS: &str = "--node-count 1 --nemesis kill --nemesis-interval 2 --time-limit 8";
 
@@ -76,6 +96,13 @@ fn with_node(name: &str, source: &str) -> Option<PathBuf> {
 
 fn latest_plan(root: &Path) -> Value {
     serde_json::from_slice(&fs::read(root.join("store/latest/plan.json")).unwrap()).unwrap()
+}
+
+/// Reduces a plan that fails, and saves it in the folder `saved`.
+fn reduce_and_save(root: &Path, plan: &str, node: &str) -> String {
+    fs::write(root.join("plan.json"), plan).unwrap();
+    let search = "explore --plan plan.json --seeds 1 --jobs 1 --shrink 600 --regressions saved";
+    run_in(root, &format!("{search} --bin ./node.py -- {node}"), 1)
 }
 
 #[test]
@@ -160,6 +187,26 @@ fn a_reduction_keeps_a_stale_lock_apart_from_a_cluster_that_never_serves() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn the_saved_plan_of_a_cluster_that_never_serves_passes_once_it_has_a_leader() {
+    let Some(root) = with_node("keeps-peers", STORE) else { return };
+    let plan = r#"{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "requires_progress": true, "operations": []}"#;
+    let output = reduce_and_save(&root, plan, "no-leader");
+    assert!(output.contains("no node served") && !output.contains("needs peers"), "{output}");
+    run_in(&root, "test --sim --plan saved --bin ./node.py -- needs-peers", 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_experiment_says_how_to_omit_a_duplicate_that_has_no_other_explanation() {
+    let Some(root) = with_node("added-twice", STORE) else { return };
+    let plan = r#"{"workload": "g-counter", "nodes": 2, "time_limit": "1s", "faults": ["duplicate 1 at 0s"],
+        "operations": [{"at": "0.1s", "worker": 0, "f": "add", "value": 2}]}"#;
+    let output = reduce_and_save(&root, plan, "forwards");
+    assert!(output.contains("the test is valid. Maelstrom never duplicates a message"), "{output}");
+}
+
+#[test]
 fn a_search_says_that_no_node_takes_over() {
     let Some(root) = with_node("no-failover", STORE) else { return };
     let search = "explore -w lin-kv --seeds 1 --nemesis none --node-count 3";
@@ -198,5 +245,22 @@ fn a_saved_plan_fails_with_other_timers_until_the_bug_is_mended() {
     run_in(&root, &format!("{search} --bin ./node.py -- 0.2"), 1);
     for (node, status) in [("0.05", 1), ("0.2", 1), ("3", 1), ("0.2 retries", 0)] {
         run_in(&root, &format!("test --sim --strict --plan saved --bin ./node.py -- {node}"), status);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_saved_plan_waits_for_a_later_takeover() {
+    for (name, fault) in [("takeover-cut", "partition n0->n1"), ("takeover-slow", "slow n0->n1 1s")] {
+        let Some(root) = with_node(name, TAKEOVER) else { return };
+        let plan = format!(
+            r#"{{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "faults": ["{fault} at 0s"], "operations": [
+                {{"at": "0.05s", "worker": 0, "f": "write", "value": [0, 1]}},
+                {{"at": "0.75s", "worker": 1, "f": "read", "value": [0, null]}}]}}"#
+        );
+        reduce_and_save(&root, &plan, "0.7");
+        for (timer, status) in [("0.4", 1), ("0.7", 1), ("3", 1), ("inf", 0)] {
+            run_in(&root, &format!("test --sim --strict --plan saved --bin ./node.py -- {timer}"), status);
+        }
     }
 }
