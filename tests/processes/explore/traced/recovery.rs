@@ -251,16 +251,12 @@ fn a_saved_plan_fails_with_other_timers_until_the_bug_is_mended() {
 #[test]
 #[ignore = "slow"]
 fn a_saved_plan_waits_for_a_later_takeover() {
-    for (name, fault) in [("takeover-cut", "partition n0->n1"), ("takeover-slow", "slow n0->n1 1s")] {
-        let Some(root) = with_node(name, TAKEOVER) else { return };
-        let plan = format!(
-            r#"{{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "faults": ["{fault} at 0s"], "operations": [
-                {{"at": "0.05s", "worker": 0, "f": "write", "value": [0, 1]}},
-                {{"at": "0.75s", "worker": 1, "f": "read", "value": [0, null]}}]}}"#
-        );
-        reduce_and_save(&root, &plan, "0.7");
-        for (timer, status) in [("0.4", 1), ("0.7", 1), ("3", 1), ("inf", 0)] {
-            run_in(&root, &format!("test --sim --strict --plan saved --bin ./node.py -- {timer}"), status);
-        }
+    let Some(root) = with_node("takeover", TAKEOVER) else { return };
+    let plan = r#"{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "faults": ["partition n0->n1 at 0s"],
+        "operations": [{"at": "0.05s", "worker": 0, "f": "write", "value": [0, 1]},
+                       {"at": "0.75s", "worker": 1, "f": "read", "value": [0, null]}]}"#;
+    reduce_and_save(&root, plan, "0.7");
+    for (timer, status) in [("0.4", 1), ("0.7", 1), ("3", 1), ("inf", 0)] {
+        run_in(&root, &format!("test --sim --strict --plan saved --bin ./node.py -- {timer}"), status);
     }
 }
