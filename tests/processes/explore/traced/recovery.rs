@@ -190,8 +190,9 @@ fn a_reduction_keeps_a_stale_lock_apart_from_a_cluster_that_never_serves() {
 #[ignore = "slow"]
 fn the_saved_plan_of_a_cluster_that_never_serves_passes_once_it_has_a_leader() {
     let Some(root) = with_node("keeps-peers", STORE) else { return };
-    let plan = r#"{"workload": "lin-kv", "nodes": 2, "time_limit": "1s", "requires_progress": true, "operations": []}"#;
-    let output = reduce_and_save(&root, plan, "no-leader");
+    // With `--plan` or `--node-count`, each reduction keeps the nodes.
+    let search = "explore -w lin-kv --seeds 1 --jobs 1 --nemesis none --rate 5 --time-limit 1 --shrink 600";
+    let output = run_in(&root, &format!("{search} --regressions saved --bin ./node.py -- no-leader"), 1);
     assert!(output.contains("no node served") && !output.contains("needs peers"), "{output}");
     run_in(&root, "test --sim --plan saved --bin ./node.py -- needs-peers", 0);
 }
