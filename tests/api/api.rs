@@ -15,6 +15,7 @@ mod node;
 mod panics;
 mod protocols;
 mod quorum;
+mod random_tasks;
 mod records;
 mod released;
 mod retries;

@@ -1,0 +1,203 @@
+//! Random tasks with calls, timeouts, retries, joins and cancellations send the messages that release 0.1.8 sends.
+//!
+//! A seed repeats a simulated test only as long as tasks wake in the same order.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::Poll;
+
+use fastrand::Rng;
+use futures_util::future::{LocalBoxFuture, join_all, select, try_join_all};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use messenger::kv::{Kv, Lin};
+use messenger::node::{Node, WaitingCall};
+use messenger::{
+    Answer, Config, Context, Duration, Handle, Handler, Instant, Policy, Request, RpcError, Task,
+};
+use serde_json::{Value, json};
+
+const SEEDS: u64 = 200;
+const REQUESTS: usize = 30;
+
+/// The hash of all messages and their times, from this file at commit 50129612.
+const RELEASED_HASH: u64 = 13_791_824_501_088_799_983;
+
+type Step = LocalBoxFuture<'static, Result<i64, RpcError>>;
+
+#[derive(Default)]
+struct Random {
+    tasks: Vec<Task<i64>>,
+    /// Calls that one task has sent, and that another one can await.
+    handed_over: Rc<RefCell<Vec<Step>>>,
+    count: i64,
+}
+
+impl Handler for Random {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let mut rng = Rng::with_seed(request.field("seed")?);
+        let handed_over = Rc::clone(&self.handed_over);
+        cx.wait(request, async move |node| {
+            if rng.u8(..4) == 0 {
+                let mut call = read(call(&node, &mut rng)).fuse().boxed_local();
+                poll_once(&mut call).await;
+                handed_over.borrow_mut().push(call);
+            }
+            let value = step(&node, &mut rng, 3).await?;
+            let taken = handed_over.borrow_mut().pop();
+            if let Some(call) = taken {
+                call.await?;
+            }
+            Ok(Answer::new("done").field("value", value))
+        })
+    }
+}
+
+fn delay(rng: &mut Rng) -> Duration {
+    Duration::from_millis(10 * rng.u64(1..5))
+}
+
+/// The node `n9` does not exist.
+fn call(node: &Handle<Random>, rng: &mut Rng) -> WaitingCall<Random> {
+    let peer = if rng.u8(..20) == 0 { "n9" } else { "n2" };
+    let call = match rng.u8(..20) {
+        0 => node.call(peer, "ask").field("msg_id", 1),
+        1 => node.call(peer, "a\"sk").field("long", "x".repeat(5000)),
+        2..6 => node.call_with(peer, &json!({"number": rng.u8(..), "type": "ask"})),
+        _ => node.call(peer, "ask").field("number", rng.u8(..)),
+    };
+    if rng.u8(..4) == 0 { call } else { call.policy(Policy::repeat(rng.u32(1..4), delay(rng))) }
+}
+
+async fn read(call: WaitingCall<Random>) -> Result<i64, RpcError> {
+    let reply = call.await?;
+    Ok(reply.body().integer("value")? + i64::from(reply.attempts))
+}
+
+async fn poll_once(step: &mut Step) {
+    poll_fn(|cx| Poll::Ready(step.poll_unpin(cx).is_ready())).await;
+}
+
+fn step(node: &Handle<Random>, rng: &mut Rng, depth: u8) -> Step {
+    if depth == 0 || rng.u8(..4) == 0 {
+        single_step(node.clone(), rng.fork()).boxed_local()
+    } else {
+        combined_steps(node.clone(), rng.fork(), depth - 1).boxed_local()
+    }
+}
+
+async fn single_step(node: Handle<Random>, mut rng: Rng) -> Result<i64, RpcError> {
+    let kv = Kv::<Lin, _>::new(&node).within(delay(&mut rng));
+    match rng.u8(..12) {
+        0 => return Ok(kv.read_or(rng.u8(..), 0).await?),
+        1 => return Ok(kv.update(rng.u8(..), 0, |value| value + 1).await?),
+        2 => kv.write(rng.u8(..), 1).await?,
+        3 => node.sleep(delay(&mut rng)).await,
+        4 => drop(call(&node, &mut rng)),
+        5 => drop(call(&node, &mut rng).into_future()),
+        6 => drop(node.quorum("vote").await?),
+        7 => node.with(|this, _| this.tasks.pop().iter().for_each(Task::cancel)).await,
+        _ => return read(call(&node, &mut rng)).await,
+    }
+    let next = node.with(|this, _| {
+        this.count += 1;
+        this.count
+    });
+    Ok(next.await)
+}
+
+async fn combined_steps(node: Handle<Random>, mut rng: Rng, depth: u8) -> Result<i64, RpcError> {
+    let [mut first, second] = [(); 2].map(|()| step(&node, &mut rng, depth));
+    match rng.u8(..9) {
+        0 => Ok(first.await.unwrap_or(-1) + second.await?),
+        1 => Ok(join_all([first, second]).await.into_iter().flatten().sum()),
+        2 => Ok(try_join_all([first, second]).await?.into_iter().sum()),
+        3 => select(first, second).await.factor_first().0,
+        4 => node.timeout(delay(&mut rng), first).await?,
+        // This set gives each future a waker of its own.
+        5 => FuturesUnordered::from_iter([first, second]).collect::<Vec<_>>().await.remove(0),
+        6 => {
+            poll_once(&mut first).await;
+            if rng.bool() {
+                drop(first);
+            }
+            second.await
+        }
+        7 => {
+            node.with(|this, cx| cx.start_task(|_| first).map(|task| this.tasks.push(task))).await?;
+            second.await
+        }
+        _ => {
+            let task = node.with(|_, cx| cx.start_task(|_| first)).await?;
+            if rng.bool() {
+                second.await?;
+            }
+            task.cancel();
+            task.await
+        }
+    }
+}
+
+fn line(src: &str, body: &Value) -> String {
+    format!("{}\n", json!({"src": src, "dest": "n1", "body": body}))
+}
+
+/// Returns no response to a call, one, or two.
+fn responses(call: &Value, rng: &mut Rng) -> Vec<String> {
+    let mut body = match rng.u8(..20) {
+        0..4 => json!({"type": "error", "code": rng.choice([11, 13, 20, 22])}),
+        4 => json!({"type": "ok"}),
+        5 => json!({"type": "ok", "value": ["a\n", {}]}),
+        _ => json!({"type": "ok", "value": rng.u8(..)}),
+    };
+    body["in_reply_to"] = call["body"]["msg_id"].clone();
+    vec![line(call["dest"].as_str().unwrap(), &body); rng.choice([0, 1, 1, 1, 1, 2]).unwrap()]
+}
+
+/// Returns all messages of the node, and the time and the number of pending calls after each turn.
+fn run(seed: u64) -> String {
+    let mut rng = Rng::with_seed(seed);
+    let max_pending = rng.choice([8, 1000]).unwrap();
+    let config = Config { max_pending, answer_within: Duration::from_secs(3600), ..Config::default() };
+    let mut node = Node::new(Random::default(), config);
+    let mut now = Instant::START;
+    let init = json!({"type": "init", "node_id": "n1", "node_ids": ["n1", "n2", "n3"]});
+    node.handle_bytes(now, line("c1", &init).as_bytes());
+
+    let request = |id| line("c1", &json!({"type": "run", "seed": rng.u64(..), "msg_id": id}));
+    let mut in_transit: Vec<_> = (0..REQUESTS).map(request).collect();
+    let mut turns = Vec::new();
+    loop {
+        match node.poll_timeout() {
+            _ if !in_transit.is_empty() => now += Duration::from_millis(10 * rng.u64(..2)),
+            Some(due) => now = now.max(due),
+            None => break,
+        }
+        rng.shuffle(&mut in_transit);
+        let input = in_transit.split_off(rng.usize(..=in_transit.len())).concat();
+        let output = String::from_utf8(node.handle_bytes(now, input.as_bytes()).to_vec()).unwrap();
+        for message in output.lines().map(|line| line.parse::<Value>().unwrap()) {
+            if message["dest"] != "c1" {
+                in_transit.extend(responses(&message, &mut rng));
+            }
+        }
+        let time = std::time::Duration::from(now - Instant::START).as_micros();
+        turns.push(format!("{output}{time} {}\n", node.pending_calls()));
+    }
+
+    assert_eq!((node.pending_calls(), node.counters().panics, node.is_idle()), (0, 0, true), "seed {seed}");
+    turns.concat()
+}
+
+#[test]
+fn random_tasks_send_the_released_messages_and_leave_no_call() {
+    let messages: String = (0..SEEDS).map(run).collect();
+    assert_eq!(messages.matches(r#""dest":"c1""#).count() as u64, SEEDS * REQUESTS as u64);
+    for ending in ["done", "was cancelled", "no result within", "after 3 attempts", "calls are pending"] {
+        assert!(messages.contains(ending), "no task has ended with {ending:?}");
+    }
+
+    let fnv = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    assert_eq!(messages.bytes().fold(0xcbf2_9ce4_8422_2325, fnv), RELEASED_HASH);
+}
