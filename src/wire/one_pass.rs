@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::mem::ManuallyDrop;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde_core::Deserialize;
@@ -17,6 +18,15 @@ use crate::json::pass::Pass;
 use crate::json::text::Text;
 use crate::json::typed::BodyPass;
 use crate::json::value::Integer;
+
+/// With this number of templates, a short and flat request is left to the other reader, which learns its template too.
+///
+/// A node that gets responses compares each line with their templates, up to its body. To go on from there takes less time
+/// than to begin again with one pass. That does not hold for nested values, or among many templates.
+const FEW_TEMPLATES: Range<usize> = 1..32;
+
+/// Maximum bytes of such a body.
+const FLAT_BODY_MAX: usize = 200;
 
 /// The lines from one without a template on.
 #[derive(Debug)]
@@ -49,12 +59,14 @@ impl<'l> Offer<'l, '_> {
         let Self { lines, templates } = self;
         let Some((bytes, text)) = lines.ahead() else { return Uptake::NotNow };
         let end = if templates.known.is_empty() { text.len() } else { 0 };
+        let has_few_templates = FEW_TEMPLATES.contains(&templates.known.len());
         let (nested, tape) = templates.memory();
         let Some(pass) = Pass::new(bytes, text, nested, tape) else { return Uptake::NotNow };
 
         let mut body = BodyPass::new(pass);
         loop {
-            let uptake = take_line(&mut body, lines, &mut handle).unwrap_or(Uptake::Refused);
+            let uptake =
+                take_line(&mut body, lines, has_few_templates, &mut handle).unwrap_or(Uptake::Refused);
             if uptake != Uptake::Taken || body.pass.at() >= end {
                 return uptake;
             }
@@ -67,6 +79,7 @@ impl<'l> Offer<'l, '_> {
 fn take_line<'l, T: Deserialize<'l>>(
     body: &mut BodyPass<'l, '_>,
     lines: &mut Lines<'l>,
+    leaves_flat_body: bool,
     handle: &mut impl FnMut(T, &Envelope<'_>) -> Uptake,
 ) -> Option<Uptake> {
     let start = body.pass.at();
@@ -80,6 +93,9 @@ fn take_line<'l, T: Deserialize<'l>>(
     // The other reader repeats a panic of `T`, if the line is a request at all.
     let Ok(Ok(value)) = catch_unwind(AssertUnwindSafe(|| T::deserialize(&mut *body))) else { return None };
     let kind = body.close()?;
+    if leaves_flat_body && is_short_and_flat(&body.pass.bytes()[body.start..body.pass.at()]) {
+        return None;
+    }
     let range = body.start - start..body.pass.at() - start;
     if body.pass.token("}\n").is_none() {
         head.read_after_body(&mut body.pass)?;
@@ -104,6 +120,12 @@ fn take_line<'l, T: Deserialize<'l>>(
         lines.advance(text.line.len());
     }
     Some(uptake)
+}
+
+/// Whether a body certainly fits into a template, and has no array or object inside it.
+#[inline(never)]
+fn is_short_and_flat(body: &[u8]) -> bool {
+    body.len() <= FLAT_BODY_MAX && memchr::memchr2(b'[', b'{', &body[1..]).is_none()
 }
 
 /// The fields of an envelope other than `body`.
