@@ -2,7 +2,15 @@
 
 use std::any::{Any, TypeId};
 
+use super::waiters::WaiterKey;
 use crate::burst::BurstSlab;
+
+/// The code that gets the outcome of a call.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Recipient {
+    Callback(CallbackKey),
+    Waiter(WaiterKey),
+}
 
 /// A callback in [`Callbacks`]. Its owner has to [take](Callbacks::take) or [discard](Callbacks::discard) it, once.
 #[derive(Clone, Copy, Debug)]

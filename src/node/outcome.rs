@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::time::Duration;
-use crate::wire::envelope::{Body, SchemaError};
+use crate::wire::envelope::{Body, OwnedBody, SchemaError};
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// Why a call failed.
@@ -107,3 +107,48 @@ pub struct Reply<'a> {
 
 /// The result of a call.
 pub type CallOutcome<'a> = Result<Reply<'a>, CallError>;
+
+/// The reply to a call in async code.
+#[derive(Clone, Debug)]
+pub struct OwnedReply {
+    pub(crate) body: OwnedBody,
+    /// Number of attempts.
+    pub attempts: u32,
+    /// The sum of the attempts' timeouts.
+    pub waits: Duration,
+}
+
+impl OwnedReply {
+    #[inline]
+    pub(super) fn new(reply: &Reply<'_>) -> Self {
+        Self { body: reply.body.detach(), attempts: reply.attempts, waits: reply.waits }
+    }
+
+    /// The body. Its type is never `error`.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it for a type that borrows from the reply, or to read single fields.
+    ///
+    /// A type cannot borrow from the temporary in `reply.body().parse()?` (error `E0716`). Put the body into a variable:
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Status }
+    /// #[derive(serde::Deserialize)]
+    /// struct Status<'a> {
+    ///     leader: &'a str,
+    /// }
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let reply = node.call_with("n2", &PeerMessage::Status).await?;
+    /// let body = reply.body();
+    /// let Status { leader } = body.parse()?;
+    /// eprintln!("{leader} leads");
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
+    pub fn body(&self) -> Body<'_> {
+        self.body.body()
+    }
+}

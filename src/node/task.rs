@@ -8,11 +8,11 @@ use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{self, Poll};
 
+use super::cancellation::{Cancellation, cancelled};
 use super::context::Context;
 use super::failures::first_panic_text;
 use super::handle::Handle;
 use super::oneshot::{Receiver, Sender, oneshot};
-use super::tasks::Cancellation;
 use super::view::View;
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -44,8 +44,7 @@ impl<T> Future for Task<T> {
     type Output = Result<T, RpcError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        let cancelled = || Err(RpcError::new(ErrorCode::CRASH, "the task was cancelled"));
-        self.result.poll_value(cx).map(|result| result.unwrap_or_else(cancelled))
+        self.result.poll_value(cx).map(|result| result.unwrap_or_else(|| Err(cancelled())))
     }
 }
 

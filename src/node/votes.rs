@@ -3,8 +3,7 @@
 use std::fmt;
 use std::rc::Rc;
 
-use super::handle::OwnedReply;
-use super::outcome::CallError;
+use super::outcome::{CallError, OwnedReply};
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// The responses to a [quorum call](super::QuorumCall) until its end. Responses are in the order of their arrival.
