@@ -4,6 +4,7 @@
 //! they are translated only when it is shown.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt::{self, Write as _};
 
 use serde_core::de::{self, Unexpected};
@@ -53,6 +54,16 @@ pub(super) struct Location {
 
 /// Used as the address if the type of the message is the wrong value.
 pub(super) const KIND: usize = 0;
+
+thread_local! {
+    static HAS_DUPLICATE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Calls `read`. Also returns whether a struct has refused a duplicate field, even if an `untagged` enum dropped that error.
+pub(super) fn watch_duplicates<T>(read: impl FnOnce() -> T) -> (T, bool) {
+    HAS_DUPLICATE.set(false);
+    (read(), HAS_DUPLICATE.get())
+}
 
 impl Error {
     #[cold]
@@ -116,6 +127,7 @@ impl de::Error for Error {
 
     /// The text has two names of one field. A repeated name causes no error, because only the last one is read.
     fn duplicate_field(field: &'static str) -> Self {
+        HAS_DUPLICATE.set(true);
         Self::expected(format!("only one of the names of the field `{field}`"))
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
-use super::error::{Details, Expected, KIND, Location};
+use super::error::{Details, Expected, Found, KIND, Location};
 use crate::json::error::SchemaError;
 use crate::json::text::{beginning, excerpt};
 use crate::json::value::Value;
@@ -13,6 +13,9 @@ use crate::json::walk::Walk;
 /// Maximum number of characters in the path of a field.
 const PATH_MAX: usize = 200;
 
+/// The cause of an error for a key that is an integer.
+const BUFFERED_KEYS: &str = "`#[serde(tag)]` and `flatten` cannot read integer keys";
+
 /// Returns the error of a text, with the path of the wrong value. `name` is the path of `text`, `kind` the type of a body.
 pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Details) -> SchemaError {
     let start = text.as_ptr().addr();
@@ -20,6 +23,7 @@ pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Detai
 
     let mut path;
     let mut found;
+    let mut value = "";
     if let Some(kind) = kind
         && location.address == KIND
     {
@@ -28,11 +32,15 @@ pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Detai
     } else {
         let at = location.address - start;
         path = path_of(text, name, at);
-        found = excerpt(Walk { text, at, escapes: true }.value()).into_owned();
+        value = Walk { text, at, escapes: true }.value();
+        found = excerpt(value).into_owned();
     }
 
     let mut expected = details.expected.text();
     match (details.found, details.expected) {
+        (Some(Found::String(key)), Expected::Type(_)) if is_integer_key(&key, value) => {
+            found = format!("the key {key:?}: {BUFFERED_KEYS}");
+        }
         (Some(inside), _) if !location.is_exact => found = inside.text(),
         (_, Expected::Field(field)) if location.is_exact => {
             push_key(&mut path, field);
@@ -42,6 +50,12 @@ pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Detai
         _ => {}
     }
     SchemaError { field: beginning(&path, PATH_MAX).into_owned().into(), expected, found }
+}
+
+/// Whether `name` is an integer, and a key inside `value`. Only serde's buffer passes such a key on as a string.
+fn is_integer_key(name: &str, value: &str) -> bool {
+    let is_key = |after: &str| after.trim_ascii_start().starts_with(':');
+    name.parse::<i128>().is_ok() && value.split(&format!("\"{name}\"")).skip(1).any(is_key)
 }
 
 /// An array or object that is not closed.

@@ -8,6 +8,7 @@
 //! this module's serializer and deserializer, which they recognize by the names of their types. With others, they pass
 //! through serde's data model.
 
+mod buffered;
 mod error;
 mod exact;
 mod find_type;
@@ -42,7 +43,7 @@ pub(crate) use self::nan::write_record;
 pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
-use self::read_body::BodyReader;
+use self::read_body::{BodyReader, probe_ids};
 #[cfg(unix)]
 pub(crate) use self::tables::SortTables;
 use self::untagged::read_untagged;
@@ -142,7 +143,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
         let source = Source { text: *line, superseded: &superseded, nans: None };
-        let body = BodyReader { source: &source, members, kind };
+        let body = BodyReader { source: &source, members, kind, probe: probe_ids::<T> };
         match T::deserialize(body) {
             Ok(value) => return Ok(value),
             Err(error) => match after_error(body, error) {

@@ -8,6 +8,7 @@ use serde_core::de::{
     self, Deserialize, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, VariantAccess, Visitor,
 };
 
+use super::buffered::buffers;
 use super::find_type::{TYPE_KEY, find_type};
 use super::name::{RAW_VALUE, is_exact};
 use super::pass_value::Doubt;
@@ -210,8 +211,11 @@ impl<'de, const IS_STRUCT: bool, const HAS_RESERVED: bool> MapAccess<'de>
 impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
     type Error = Doubt;
 
-    /// `#[serde(tag)]` and `flatten` call this method and need the field `type`.
+    /// A map gets the field `type`. Only the other reader can find which ids a [buffered](super::buffered) type needs.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+        if buffers::<V>() {
+            return self.step(|_| Err(Doubt));
+        }
         self.visit::<V, false>(&["type"], visitor)
     }
 

@@ -6,7 +6,9 @@ use std::slice;
 use serde_core::de::value::StrDeserializer;
 use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
+use super::buffered::{buffers, has_ids, probe};
 use super::error::{Error, KIND};
+use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
@@ -19,6 +21,17 @@ pub(super) struct BodyReader<'de, 't> {
     pub(super) members: &'t Members<'de>,
     /// The type of the message.
     pub(super) kind: &'t str,
+    /// [`probe_ids`] for the type that is read. Types share its address only if they have the same code.
+    pub(super) probe: fn(BodyReader<'de, '_>) -> Option<bool>,
+}
+
+/// Runs a [`probe`] with the members of a body.
+#[cold]
+pub(super) fn probe_ids<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>) -> Option<bool> {
+    // A repeated key of the body would count as a duplicate too.
+    let source = &Source { superseded: &superseded(body.text()), ..*body.source };
+    let members = Visible { source, members: body.members.iter(), fields: &["type"] };
+    probe::<T>(body.kind, BodyMembers { source, members, value: Tree::EMPTY })
 }
 
 impl<'de> BodyReader<'de, '_> {
@@ -147,8 +160,11 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
 impl<'de> de::Deserializer<'de> for BodyReader<'de, '_> {
     type Error = Error;
 
-    /// `#[serde(tag)]` and `flatten` call this method and need the field `type`.
+    /// Maps and [buffered](super::buffered) types call this method. They need the field `type`.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if buffers::<V>() && has_ids(self.probe as usize, self.kind, || (self.probe)(self)) {
+            return self.visit(&["type", "msg_id", "in_reply_to"], visitor);
+        }
         self.visit(&["type"], visitor)
     }
 

@@ -1,0 +1,161 @@
+//! Bodies that serde buffers: types with `tag`, `flatten` or `untagged`.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+use messenger::node::Node;
+use messenger::store::parse_record;
+use messenger::{Config, Context, Instant, Request, RpcError, TypedHandler, handler_fn};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// Responds with the body that it has read.
+struct Mirror<T>(PhantomData<T>);
+
+impl<T: DeserializeOwned + Serialize + 'static> TypedHandler for Mirror<T> {
+    type Body<'a> = T;
+
+    fn on_request(
+        &mut self,
+        body: T,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        cx.reply(request, "ok").field("text", body).send()
+    }
+}
+
+const INIT: &str = r#"{"type":"init","node_id":"n1","node_ids":["n1"]}"#;
+
+fn line(body: &str) -> Vec<u8> {
+    format!("{{\"src\":\"n1\",\"dest\":\"n1\",\"body\":{body}}}\n").into()
+}
+
+/// Returns the body as `T` has read it, or the text of the error. The second line has a template.
+fn read<T: DeserializeOwned + Serialize + 'static>(body: &str) -> Value {
+    let mut node = Node::new(Mirror::<T>(PhantomData), Config::default());
+    node.handle_bytes(Instant::START, &line(INIT));
+    let [first, second] = [(); 2].map(|()| {
+        let response: Value = serde_json::from_slice(node.handle_bytes(Instant::START, &line(body))).unwrap();
+        response["body"]["text"].clone()
+    });
+    assert_eq!(first, second);
+    first
+}
+
+fn assert_like_serde_json<T: DeserializeOwned + Serialize + 'static>(body: &str) {
+    assert_eq!(read::<T>(body), json!(serde_json::from_str::<T>(body).unwrap()), "{body}");
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Tagged {
+    Generate,
+    Add { delta: i64 },
+    Required { msg_id: u64 },
+    Optional { msg_id: Option<u64> },
+    Inner(Ids),
+    Replicate { registers: BTreeMap<u64, i64> },
+    Any(BTreeMap<String, Value>),
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+struct Ids {
+    #[serde(rename = "msg_id")]
+    id: Option<u64>,
+    in_reply_to: Option<u64>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Flattened<P> {
+    msg_id: Option<u64>,
+    #[serde(flatten)]
+    payload: P,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Both<A, B> {
+    #[serde(flatten)]
+    first: A,
+    #[serde(flatten)]
+    second: B,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(untagged)]
+enum Untagged {
+    Known(Tagged),
+    Other {},
+}
+
+#[test]
+fn a_field_for_an_id_is_read() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(rename_all = "snake_case")]
+    enum Plain {
+        Add(Flattened<Tagged>),
+    }
+
+    for kind in ["generate", "add", "required", "optional", "inner"] {
+        let body = format!(r#"{{"msg_id":41,"delta":1,"type":"{kind}"}}"#);
+        assert_like_serde_json::<Tagged>(&body);
+        assert_like_serde_json::<Untagged>(&body);
+    }
+    let add = r#"{"type":"add","delta":1,"msg_id":41}"#;
+    assert_like_serde_json::<Flattened<Tagged>>(add);
+    assert_like_serde_json::<Flattened<BTreeMap<String, Value>>>(add);
+    assert_eq!(read::<Plain>(add)["add"]["msg_id"], 41);
+}
+
+#[test]
+fn a_wrong_first_message_hides_no_id() {
+    assert!(read::<Both<Tagged, Ids>>(r#"{"type":"add","msg_id":41}"#).is_string());
+    assert_like_serde_json::<Both<Tagged, Ids>>(r#"{"type":"add","delta":1,"msg_id":41}"#);
+}
+
+#[test]
+fn a_reply_shows_both_ids() {
+    let handler = handler_fn(|_, cx| {
+        Ok(cx.call("n1", "read").then(|_, outcome, cx| {
+            let reply: Tagged = outcome.unwrap().parse().unwrap();
+            cx.message("n1", "got").field("reply", reply).send().unwrap();
+        })?)
+    });
+    let mut node = Node::new(handler, Config::default());
+    node.handle_bytes(Instant::START, &[line(INIT), line(r#"{"type":"go"}"#)].concat());
+    let reply = r#"{"type":"inner","msg_id":7,"in_reply_to":0}"#;
+    assert!(String::from_utf8_lossy(node.handle_bytes(Instant::START, &line(reply))).contains(reply));
+}
+
+#[test]
+fn a_type_without_such_a_field_gets_no_id() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+    enum Strict {
+        Any { key: String },
+    }
+
+    let body = r#"{"type":"any","key":"old","key":"k","msg_id":41}"#;
+    let expected = json!({"type": "any", "key": "k"});
+    assert_eq!(read::<Strict>(body), expected);
+    assert_eq!(read::<Tagged>(body), expected);
+    assert_eq!(read::<Both<(), BTreeMap<String, String>>>(body), expected);
+    assert_eq!(read::<Value>(body), expected);
+}
+
+#[test]
+fn an_error_for_an_integer_key_names_the_tag() {
+    let body = r#"{"type":"replicate","registers":{"4" :10},"more":null,"msg_id":1}"#;
+    let errors = [
+        read::<Tagged>(body).to_string(),
+        read::<Flattened<Tagged>>(body).to_string(),
+        parse_record::<Tagged>(body.as_bytes()).unwrap_err().0,
+        parse_record::<Vec<Tagged>>(format!("[{body}]").as_bytes()).unwrap_err().0,
+    ];
+    for error in errors {
+        assert!(error.contains("`#[serde(tag)]` and `flatten` cannot read integer keys"), "{error}");
+    }
+    let wrong_value = read::<Tagged>(r#"{"type":"add","delta":"4","msg_id":1}"#);
+    assert_eq!(wrong_value, r#"body: expected an integer of 64 bits, found "4""#);
+}
