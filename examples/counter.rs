@@ -4,19 +4,14 @@
 
 use messenger::kv::{Kv, Lin};
 use messenger::messages::counter;
-use messenger::{Answer, Context, Request, RpcError, TypedHandler};
+use messenger::{Answer, Context, Request, Result, TypedHandler};
 
 struct Counter;
 
 impl TypedHandler for Counter {
     type Body<'a> = counter::Request;
 
-    fn on_request(
-        &mut self,
-        body: counter::Request,
-        request: &Request<'_>,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), RpcError> {
+    fn on_request(&mut self, body: counter::Request, request: &Request, cx: &mut Context<Self>) -> Result {
         match body {
             counter::Request::Add { delta } => cx.wait(request, async move |node| {
                 Kv::<Lin, _>::new(&node).update("sum", 0, |sum: &i64| sum + delta).await?;

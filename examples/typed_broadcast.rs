@@ -4,14 +4,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use messenger::messages::broadcast::{Reply, Request as Body};
-use messenger::{Context, Duration, Handler, Request, RpcError};
+use messenger::{Context, Duration, Request, Result, TypedHandler};
 
 /// The values, with the nodes that have acknowledged each.
 #[derive(Default)]
 pub struct Broadcast(BTreeMap<i64, BTreeSet<Rc<str>>>);
 
-impl Handler for Broadcast {
-    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+impl Broadcast {
+    fn acknowledge(&mut self, peer: &Rc<str>, messages: Vec<i64>) {
+        for message in messages {
+            self.0.entry(message).or_default().insert(Rc::clone(peer));
+        }
+    }
+}
+
+impl TypedHandler for Broadcast {
+    type Body<'a> = Body;
+
+    fn on_init(&mut self, cx: &mut Context<Self>) {
         cx.every(Duration::from_millis(100), |this, cx| {
             for peer in cx.peers() {
                 let lacks = this.0.iter().filter(|(_, nodes)| !nodes.contains(&peer));
@@ -19,20 +29,19 @@ impl Handler for Broadcast {
                 if messages.is_empty() {
                     continue;
                 }
-                // A callback instead of a task, so that the node waits for the acknowledgement at the end of stdin.
-                let call = cx.call_with(&peer, &Body::Gossip { messages: messages.clone() });
-                let sent = call.then(move |this, outcome, _| {
-                    for message in messages.iter().filter(|_| outcome.is_ok()) {
-                        this.0.entry(*message).or_default().insert(peer.clone());
+                let started = cx.spawn(async move |node| {
+                    if node.call_with(&peer, &Body::Gossip { messages: messages.clone() }).await.is_ok() {
+                        node.with(move |this, _| this.acknowledge(&peer, messages)).await;
                     }
+                    Ok(())
                 });
-                sent.expect("peers can be called");
+                started.expect("each task ends within a second");
             }
         });
     }
 
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        let (mut messages, reply) = match request.parse()? {
+    fn on_request(&mut self, body: Body, request: &Request, cx: &mut Context<Self>) -> Result {
+        let (mut messages, reply) = match body {
             Body::Broadcast { message } => (vec![message], Reply::BroadcastOk),
             Body::Gossip { messages } => (messages, Reply::GossipOk),
             Body::Read => (vec![], Reply::ReadOk { messages: self.0.keys().copied().collect() }),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use messenger::messages::kafka::{Reply, Request as Body};
-use messenger::{Context, Handler, Request, RpcError};
+use messenger::{Context, Request, Result, TypedHandler};
 
 const MESSAGES_MAX: usize = 100;
 
@@ -13,9 +13,11 @@ struct Kafka {
     committed: BTreeMap<String, usize>,
 }
 
-impl Handler for Kafka {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        let reply = match request.parse()? {
+impl TypedHandler for Kafka {
+    type Body<'a> = Body<'a>;
+
+    fn on_request(&mut self, body: Body, request: &Request, cx: &mut Context<Self>) -> Result {
+        let reply = match body {
             Body::Send { key, msg } => {
                 let log = self.logs.entry(key.into_owned()).or_default();
                 log.push(msg);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use messenger::messages::txn::{Access, Register, Reply, Request as Body};
-use messenger::{Context, Request, RpcError, TypedHandler};
+use messenger::{Context, Request, Result, TypedHandler};
 
 #[derive(Default)]
 struct Registers(HashMap<u64, i64>);
@@ -11,12 +11,7 @@ struct Registers(HashMap<u64, i64>);
 impl TypedHandler for Registers {
     type Body<'a> = Body<Register>;
 
-    fn on_request(
-        &mut self,
-        body: Body<Register>,
-        request: &Request<'_>,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), RpcError> {
+    fn on_request(&mut self, body: Body<Register>, request: &Request, cx: &mut Context<Self>) -> Result {
         let Body::Txn { mut txn } = body;
         for (access, key, value) in &mut txn {
             match (*access, *value) {

@@ -7,25 +7,33 @@
 //!
 #![cfg_attr(feature = "serde", doc = "```no_run")]
 #![cfg_attr(not(feature = "serde"), doc = "```ignore")]
-//! use messenger::handler_fn;
-//! use messenger::messages::echo::{Reply, Request};
+//! use messenger::messages::echo::{Reply, Request as Body};
+//! use messenger::{Context, Request, Result, TypedHandler};
+//!
+//! struct Echo;
+//!
+//! impl TypedHandler for Echo {
+//!     type Body<'a> = Body<'a>;
+//!
+//!     fn on_request(&mut self, body: Body, request: &Request, cx: &mut Context<Self>) -> Result {
+//!         let Body::Echo { echo } = body;
+//!         cx.reply_with(request, &Reply::EchoOk { echo })
+//!     }
+//! }
 //!
 //! fn main() -> std::io::Result<()> {
-//!     messenger::run(handler_fn(|request, cx| {
-//!         let Request::Echo { echo } = request.parse()?;
-//!         cx.reply_with(request, &Reply::EchoOk { echo })
-//!     }))
+//!     messenger::run(Echo)
 //! }
 //! ```
 //!
-//! [`handler_fn`] suits only a node of a few lines. Any other node implements [`TypedHandler`]; `self` is the state. For
-//! the messages, use the types in [`messages`], or write enums with one variant for each message type.
+//! `self` is the state of the node. For the messages, use the types in [`messages`], or write enums with one variant for
+//! each message type. Such an enum needs no `#[serde(tag = "type")]`, which would make it slow.
 //!
 #![cfg_attr(feature = "serde", doc = "```")]
 #![cfg_attr(not(feature = "serde"), doc = "```ignore")]
 //! use std::collections::HashMap;
 //!
-//! use messenger::{Context, ErrorCode, Request, RpcError, TypedHandler};
+//! use messenger::{Context, ErrorCode, Request, Result, RpcError, TypedHandler};
 //! use serde::{Deserialize, Serialize};
 //!
 //! #[derive(Deserialize)]
@@ -50,7 +58,7 @@
 //! impl TypedHandler for Store {
 //!     type Body<'a> = StoreRequest<'a>;
 //!
-//!     fn on_request(&mut self, body: StoreRequest<'_>, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+//!     fn on_request(&mut self, body: StoreRequest, request: &Request, cx: &mut Context<Self>) -> Result {
 //!         let response = match body {
 //!             StoreRequest::Write { key, value } => {
 //!                 self.values.insert(key.to_owned(), value);
@@ -68,6 +76,16 @@
 //!
 //! A missing field or a wrong type is answered with error 12 (`body.key: expected a string, found 7`), an unknown message
 //! type with error 10. A node that reads its requests itself, by field or as several types, implements [`Handler`].
+//!
+//! # Modules
+//!
+//! A node needs the items at the top of this crate, and up to three modules:
+//!
+//! - [`messages`] for the requests and responses of Maelstrom's workloads,
+//! - [`kv`] to call Maelstrom's services,
+//! - [`store`] for state that survives a kill.
+//!
+//! The other modules contain the types that methods return, the parts of the runtime, and the tools for tests.
 //!
 //! # Calls and timers
 //!
@@ -105,15 +123,20 @@
 #![cfg_attr(feature = "workbench", doc = "```")]
 #![cfg_attr(not(feature = "workbench"), doc = "```ignore")]
 //! use messenger::workbench::test_cluster::{TestCluster, json};
-//! use messenger::{RpcError, handler_fn};
+//! # use messenger::messages::echo::{Reply, Request as Body};
+//! # use messenger::{Context, Request, Result, TypedHandler};
+//! # struct Echo;
+//! # impl TypedHandler for Echo {
+//! #     type Body<'a> = Body<'a>;
+//! #     fn on_request(&mut self, body: Body, request: &Request, cx: &mut Context<Self>) -> Result {
+//! #         let Body::Echo { echo } = body;
+//! #         cx.reply_with(request, &Reply::EchoOk { echo })
+//! #     }
+//! # }
 //!
-//! let ping = handler_fn(|request, cx| match request.kind() {
-//!     "ping" => cx.reply(request, "pong").send(),
-//!     kind => Err(RpcError::not_supported(kind)),
-//! });
 //! let mut cluster = TestCluster::of(["n1"]);
-//! cluster.start("n1", ping);
-//! assert_eq!(cluster.ask("n1", json!({"type": "ping"}))["type"], "pong");
+//! cluster.start("n1", Echo);
+//! assert_eq!(cluster.ask("n1", json!({"type": "echo", "echo": 7}))["echo"], 7);
 //! ```
 //!
 //! A `TestCluster` plays clients, other nodes and services, advances time, and injects faults. It drives the sans-IO core,
@@ -132,6 +155,7 @@
 //! | `cli` (default) | the command `messenger`; includes `args`, `serde` and `workbench` |
 // The only exception registers a signal handler: see `reactor/fatal.rs`.
 #![deny(unsafe_code)]
+#![warn(elided_lifetimes_in_paths)]
 // Only the command line with the tracer uses all private items, so only that build can find unused ones.
 #![cfg_attr(
     not(all(feature = "cli", target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
@@ -184,6 +208,9 @@ pub use crate::rpc::retry::{Backoff, Policy, RetryOn};
 pub use crate::time::{Duration, Instant};
 #[doc(inline)]
 pub use crate::wire::error::{ErrorCode, OrCode, RpcError};
+
+/// The result of a handler. Its error becomes the response. With both parameters, it is the standard `Result`.
+pub type Result<T = (), E = RpcError> = std::result::Result<T, E>;
 
 /// Old names from released versions, kept for programs that use them.
 #[allow(missing_docs)]

@@ -12,26 +12,27 @@ use crate::wire::error::RpcError;
 use crate::wire::one_pass::{Offer, Uptake};
 use crate::wire::out::HIGH_WATER;
 
-/// The behaviour of a node whose requests have one type. This is the recommended way to write a node, and the fastest.
+/// The behaviour of a node whose requests have one type. This is the recommended way to write a node.
 ///
 /// The node reads a request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
 /// counters are those of a [`Handler`] that begins with [`request.parse()?`](Request::parse). Each `TypedHandler` is a
 /// `Handler`, so it runs wherever one does. If both traits are in scope, call a method as `TypedHandler::on_init(self, cx)`.
 ///
 /// Some lines have only the speed of such a `Handler`: all lines while [`Config::dedup`] or [`Config::chaos`] is on, lines
-/// with unusual white space, and lines with the `type` and keys of an earlier request that did not fit.
+/// with unusual white space, bodies that serde buffers, and lines with the `type` and keys of an earlier request that did
+/// not fit. A node that gets responses also reads short requests without nested values in that way, which is faster there.
 ///
 #[cfg_attr(feature = "serde", doc = "```")]
 #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
 /// use messenger::messages::counter::{Reply, Request as Body};
-/// use messenger::{Context, Request, RpcError, TypedHandler};
+/// use messenger::{Context, Request, Result, TypedHandler};
 ///
 /// struct Counter(i64);
 ///
 /// impl TypedHandler for Counter {
 ///     type Body<'a> = Body;
 ///
-///     fn on_request(&mut self, body: Body, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+///     fn on_request(&mut self, body: Body, request: &Request, cx: &mut Context<Self>) -> Result {
 ///         match body {
 ///             Body::Add { delta } => {
 ///                 self.0 += delta;
@@ -46,8 +47,10 @@ pub trait TypedHandler: Sized + 'static {
     /// The requests of this node: usually an enum with one variant for each `type`.
     ///
     /// Always write `<'a>`. A type can use it to borrow from the line: `type Body<'a> = Incoming<'a>`. A `&str` cannot have
-    /// escapes, but a `Cow<'a, str>` can. [`Body::parse`](crate::wire::Body::parse) describes the types. An unknown `type`
-    /// gets error 10, and any other mismatch error 12.
+    /// escapes, but a `Cow<'a, str>` with `#[serde(borrow)]` can. A borrowed field cannot enter [`Context::wait`].
+    ///
+    /// [`Body::parse`](crate::wire::Body::parse) describes the types. An unknown `type` gets error 10, and any other mismatch
+    /// error 12.
     ///
     /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run twice
     /// for a line, and also for a line that turns out to be no request. So the log can have its panic once more than the

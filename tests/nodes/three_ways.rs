@@ -1,6 +1,6 @@
 //! The three ways to call another node.
 
-use messenger::{Answer, Context, Duration, Policy, Request, RpcError, TypedHandler};
+use messenger::{Answer, Context, Duration, Policy, Request, Result, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 #[derive(Deserialize, Serialize)]
@@ -28,12 +28,7 @@ struct ThreeWays {
 impl TypedHandler for ThreeWays {
     type Body<'a> = Message;
 
-    fn on_request(
-        &mut self,
-        body: Message,
-        request: &Request<'_>,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), RpcError> {
+    fn on_request(&mut self, body: Message, request: &Request, cx: &mut Context<Self>) -> Result {
         match body {
             // Straight code that waits. The node handles other messages meanwhile. Its result is the response.
             Message::Ask => cx.wait(request, async |node| {

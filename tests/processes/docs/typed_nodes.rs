@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 /// The typed examples, with their maximum numbers of lines.
 const NODES: [(&str, &str, usize); 5] = [
-    ("echo", include_str!("../../../examples/typed_echo.rs"), 10),
-    ("unique_ids", include_str!("../../../examples/typed_unique_ids.rs"), 14),
-    ("broadcast", include_str!("../../../examples/typed_broadcast.rs"), 40),
+    ("echo", include_str!("../../../examples/typed_echo.rs"), 13),
+    ("unique_ids", include_str!("../../../examples/typed_unique_ids.rs"), 15),
+    ("broadcast", include_str!("../../../examples/typed_broadcast.rs"), 48),
     ("kafka", include_str!("../../../examples/typed_kafka.rs"), 45),
     ("txn_rw_register", include_str!("../../../examples/typed_txn_rw_register.rs"), 50),
 ];

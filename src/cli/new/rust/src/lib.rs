@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use messenger::{Context, Duration, OwnedValue, Policy, Request, RpcError, TypedHandler};
+use messenger::{Context, Duration, OwnedValue, Policy, Request, Result, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 /// Maximum attempts for each message to another node. With 1, a message is sent once, and a partition can drop it. With 100,
@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 const ATTEMPTS: u32 = 1;
 
 /// Requests. Each variant has the type and the fields of a message: `Echo` is the type `"echo"`.
+///
+/// If you paste an enum with `#[serde(tag = "type")]`, delete the tag: it is not needed, and it is slow.
+/// A `Cow<'a, str>` borrows from the line only with `#[serde(borrow)]`. A borrowed body cannot enter `cx.wait`.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Incoming {
@@ -42,12 +45,7 @@ impl TypedHandler for Node {
     // The library responds with an error to a request that is not an `Incoming`.
     type Body<'a> = Incoming;
 
-    fn on_request(
-        &mut self,
-        body: Incoming,
-        request: &Request<'_>,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), RpcError> {
+    fn on_request(&mut self, body: Incoming, request: &Request, cx: &mut Context<Self>) -> Result {
         match body {
             Incoming::Echo { echo } => cx.reply_with(request, &Outgoing::EchoOk { echo }),
             // The test suggests neighbours. This node sends to all others instead.
