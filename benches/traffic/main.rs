@@ -1,7 +1,7 @@
 //! A node handles each kind of traffic in `perf/traffic`, without pipes: in one pass, with templates, and with
 //! simd-json alone.
 //!
-//! `cargo bench -p benches --bench traffic`. `perf/traffic/run` compares the same kinds with other libraries.
+//! `cargo bench -p traffic-bench`. `perf/traffic/run` compares the same kinds with other libraries.
 
 use criterion::{BatchSize, Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use messenger::Instant;
