@@ -1,47 +1,97 @@
 //! `cargo bench`: how long the node takes for requests, without pipes.
 
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use messenger::{Config, Instant};
+use messenger::{Config, Duration, Instant};
 
 const INIT: &str = r#""type":"init","node_id":"n1","node_ids":["n1"]"#;
 const REQUEST: &str = r#""type":"echo","echo":"hello""#;
+
+const TO_CLIENT: &str = r#"{"src":"n1","dest":"c1""#;
+const TO_ITSELF: &str = r#"{"src":"n1","dest":"n1""#;
+
+/// Maximum virtual time for a response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum turns of the node for one request.
+const TURNS_MAX: usize = 10_000;
 
 fn line(msg_id: u64, fields: &str) -> String {
     format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":{msg_id},{fields}}}}}"#) + "\n"
 }
 
+/// One node with Maelstrom's services, in virtual time.
+struct Cluster {
+    node: messenger::node::Node<node::Node>,
+    now: Instant,
+}
+
+impl Cluster {
+    /// Sends a request. Delivers the node's messages to itself, and fires its timers until it responds. Returns its output.
+    fn exchange(&mut self, request: &str) -> String {
+        let deadline = self.now + TIMEOUT;
+        let mut input = request.to_owned();
+        let mut messages = String::new();
+        for _ in 0..TURNS_MAX {
+            let output = String::from_utf8_lossy(self.node.handle_bytes(self.now, input.as_bytes()));
+            input = output.split_inclusive('\n').filter(|line| line.starts_with(TO_ITSELF)).collect();
+            messages += &output;
+            if input.is_empty() {
+                match self.node.poll_timeout() {
+                    Some(due) if due <= deadline && !messages.contains(TO_CLIENT) => {
+                        self.now = self.now.max(due)
+                    }
+                    _ => break,
+                }
+            }
+        }
+
+        let first_lines = || messages.split_inclusive('\n').take(20).collect::<String>();
+        let response = messages.lines().find(|line| line.starts_with(TO_CLIENT));
+        assert!(
+            response.is_some_and(|response| !response.contains(r#""body":{"type":"error""#)),
+            "a request got an error or no response: {request}The node has no peers, and has sent:\n{}",
+            first_lines()
+        );
+        messages
+    }
+}
+
 fn requests(criterion: &mut Criterion) {
     // The settings of `TypedHandler::config` apply here too.
-    let mut node = messenger::node::Node::new(node::Node::default(), Config::default()).with_services();
-    node.handle_bytes(Instant::START, line(0, INIT).as_bytes());
+    let node = messenger::node::Node::new(node::Node::default(), Config::default()).with_services();
+    let mut cluster = Cluster { node, now: Instant::START };
+    cluster.exchange(&line(0, INIT));
 
-    // Requests that make calls can compete for a key of a service, so they arrive one at a time.
-    let calls = node.counters().calls;
-    node.handle_bytes(Instant::START, line(1, REQUEST).as_bytes());
-    let batch = if node.counters().calls > calls { 1 } else { 1000 };
     // Each request has its own `msg_id`, so that it is no duplicate.
-    let mut msg_ids = 2..;
-    let mut input = || -> Vec<String> {
+    let mut msg_ids = 1..;
+    let mut input = |batch: usize| -> Vec<String> {
         let lines: Vec<_> = msg_ids.by_ref().take(1000).map(|msg_id| line(msg_id, REQUEST)).collect();
         lines.chunks(batch).map(<[String]>::concat).collect()
     };
 
-    let responses = |batch: String| {
-        String::from_utf8_lossy(node.handle_bytes(Instant::START, batch.as_bytes()))
-            .matches(r#""dest":"c1""#)
-            .count()
-    };
-    assert_eq!(input().into_iter().map(responses).sum::<usize>(), 1000, "each request needs a response");
+    let messages: String = input(1).iter().map(|request| cluster.exchange(request)).collect();
+    let waits = cluster.now > Instant::START || messages.contains(TO_ITSELF);
+    // Requests that make calls can compete for a key of a service, so they arrive one at a time.
+    let batch = if waits || messages.lines().count() > 1000 { 1 } else { 1000 };
 
     let mut group = criterion.benchmark_group("node");
     group.throughput(Throughput::Elements(1000)).bench_function("1000 requests", |bencher| {
         let handle = |batches: &mut Vec<String>| -> usize {
-            batches.iter().map(|batch| node.handle_bytes(Instant::START, batch.as_bytes()).len()).sum()
+            if waits {
+                return batches.iter().map(|request| cluster.exchange(request).len()).sum();
+            }
+            batches.iter().map(|batch| cluster.node.handle_bytes(cluster.now, batch.as_bytes()).len()).sum()
         };
-        bencher.iter_batched_ref(&mut input, handle, BatchSize::PerIteration);
+        bencher.iter_batched_ref(|| input(batch), handle, BatchSize::PerIteration);
     });
-    assert_eq!(node.counters().errors, 0, "the node has responded with errors");
-    assert_eq!(node.pending_calls(), 0, "calls have no response");
+    // `exchange` has checked each response to the client. A node may refuse its own calls.
+    assert!(waits || cluster.node.counters().errors == 0, "the node has responded with errors");
+    assert_eq!(
+        cluster.node.pending_calls(),
+        0,
+        "calls have no response, as in:\n{}",
+        cluster.exchange(&input(1)[0])
+    );
 }
 
 criterion_group!(benches, requests);
