@@ -84,6 +84,9 @@ pub(crate) fn log_error(mut error: std::io::Error, logs_to_stderr: bool) -> std:
     error
 }
 
+/// The debug format of an error that is on stderr already.
+pub(crate) const LOGGED_ERROR: &str = "see above";
+
 /// An error whose debug format is its text, unless stderr has that already. Rust prints this format if `main` returns the error.
 struct Sentence {
     error: StoreError,
@@ -98,7 +101,7 @@ impl fmt::Display for Sentence {
 
 impl fmt::Debug for Sentence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_logged { f.write_str("see above") } else { write!(f, "{self}") }
+        if self.is_logged { f.write_str(LOGGED_ERROR) } else { write!(f, "{self}") }
     }
 }
 

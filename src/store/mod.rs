@@ -56,6 +56,8 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
+#[cfg(feature = "workbench")]
+pub(crate) use self::backend::LOGGED_ERROR;
 #[cfg(unix)]
 pub(crate) use self::backend::log_error;
 pub use self::backend::{Store, StoreError, TakeRecord};

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::errors::{is_routine, shortened};
+use crate::store::LOGGED_ERROR;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
@@ -33,6 +34,9 @@ const SHUTDOWN_MAX: Duration = Duration::from_millis(200);
 
 /// The starts of the warnings and errors that a node of this crate logs.
 const LOG_PREFIXES: [&str; 2] = ["messenger: warn: ", "messenger: error: "];
+
+/// The start of an error of the durable log, which ends a node of this crate.
+const STORE_ERROR: &str = "messenger: error: data folder ";
 
 /// The errors on the stderr of a test.
 #[derive(Debug, Default)]
@@ -123,9 +127,15 @@ impl Stderr<'_> {
                 return Some(Error { node, at, line, class: Class::Bug, is_exception: false, text, place });
             }
 
+            // If `main` returns an error of the durable log, Rust's own line only refers to the logged one.
+            if excerpt.line.strip_suffix(" }").is_some_and(|line| line.ends_with(LOGGED_ERROR)) {
+                return None;
+            }
+
             let is_exception = excerpt.is_exception() && !excerpt.is_handled();
             let place = is_exception.then(|| excerpt.place()).flatten();
             let class = classify(excerpt.line, is_exception, place.is_some())?;
+            let is_exception = is_exception || excerpt.line.starts_with(STORE_ERROR);
             Some(Error { node, at: self.times[line], line, class, is_exception, text: text(excerpt), place })
         })
     }
@@ -174,6 +184,10 @@ fn classify(line: &str, is_exception: bool, has_trace: bool) -> Option<Class> {
 
 /// Returns the text of an error. Rust prints that of a panic below its place.
 fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
+    // The test has chosen the folder, and its path would displace the reason.
+    if let Some((_, reason)) = line.strip_prefix(STORE_ERROR).and_then(|rest| rest.split_once(", record ")) {
+        return format!("stored record {reason}");
+    }
     match after.first() {
         Some(next) if line.contains(" panicked at ") && line.ends_with(':') => format!("{line} {next}"),
         _ => LOG_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix)).unwrap_or(line).to_owned(),

@@ -7,3 +7,4 @@ mod handlers;
 pub mod reactor;
 mod restarts;
 mod starters;
+mod tagged;
