@@ -16,6 +16,9 @@ const UNKNOWN: &str = "[unknown]";
 /// The address of the frame with which perf ends an incomplete stack.
 const NO_ADDRESS: &str = "ffffffffffffffff";
 
+/// The functions in which a system call enters Linux, on x86-64 and ARM64.
+const SYSTEM_CALL_ENTRIES: [&str; 2] = ["entry_SYSCALL", "el0_svc"];
+
 /// A file gets a note if this percentage of the samples is in its functions without a name.
 const UNNAMED_PERCENT: usize = 25;
 
@@ -48,7 +51,9 @@ impl Stacks {
             let Some(header) = lines.next().and_then(Header::parse) else { continue };
             if is_during(loads, header.time) {
                 let stacks = if header.event.starts_with("fp") { &mut frame_pointers } else { &mut dwarf };
-                stacks.push(&header, &lines.filter_map(Frame::parse).collect::<Vec<_>>());
+                let mut frames = lines.filter_map(Frame::parse).collect();
+                remove_false_callers(&mut frames);
+                stacks.push(&header, &frames);
             }
         }
         Ok(if frame_pointers.named_frames > dwarf.named_frames { frame_pointers } else { dwarf })
@@ -120,13 +125,15 @@ impl<'a> Header<'a> {
 }
 
 struct Frame<'a> {
+    /// A function and those that are inlined into it have the same address.
+    address: &'a str,
     function: &'a str,
     file: &'a str,
     is_kernel: bool,
 }
 
 impl<'a> Frame<'a> {
-    const UNKNOWN: Self = Self { function: UNKNOWN, file: UNKNOWN, is_kernel: false };
+    const UNKNOWN: Self = Self { address: NO_ADDRESS, function: UNKNOWN, file: UNKNOWN, is_kernel: false };
 
     fn parse(line: &'a str) -> Option<Self> {
         let (address, rest) = line.trim().split_once(' ').filter(|&(address, _)| address != NO_ADDRESS)?;
@@ -134,7 +141,7 @@ impl<'a> Frame<'a> {
         // A path can have parentheses too.
         let (function, file) = rest.split_once(" (/").or_else(|| rest.rsplit_once(" ("))?;
         let is_kernel = address.len() == 16 && address.starts_with("ffff");
-        Some(Self { function, file, is_kernel })
+        Some(Self { address, function, file, is_kernel })
     }
 
     fn is_named(&self) -> bool {
@@ -153,6 +160,21 @@ impl<'a> Frame<'a> {
         } else {
             format!("[{}]", file.trim_matches(['[', ']']))
         }
+    }
+}
+
+/// Removes the inlined functions below a system call, so that it stands on the function that contains them.
+///
+/// perf looks up the instruction after `syscall`. That instruction belongs to the code that checks the result.
+fn remove_false_callers(frames: &mut Vec<Frame<'_>>) {
+    let (kernel, user) = frames.split_at(frames.iter().take_while(|frame| frame.is_kernel).count());
+    // After an interrupt or a page fault, the address is right. Without names, a system call is the likely cause.
+    let is_entry =
+        |frame: &Frame<'_>| SYSTEM_CALL_ENTRIES.iter().any(|entry| frame.function.starts_with(entry));
+    if kernel.iter().any(is_entry) || kernel.last().is_some_and(|frame| !frame.is_named()) {
+        let inlined = user.windows(2).take_while(|pair| pair[0].address == pair[1].address).count();
+        let start = kernel.len();
+        frames.drain(start..start + inlined);
     }
 }
 
@@ -214,6 +236,21 @@ mod tests {
     fn a_thread_is_one_word_and_no_frame_begins_with_a_parenthesis() {
         let stacks = read("io 1 2: x 1.5: dwarf: \n\t1 (anonymous namespace)::handle (/node)\n\n");
         assert_eq!(stacks.script, "\tio_1_2:_x 0 0: cpu:\n\t0 {anonymous}::handle (file)\n\n");
+    }
+
+    #[test]
+    fn a_system_call_stands_on_the_function_that_makes_it() {
+        let user =
+            "\t7 le (inlined)\n\t7 read (inlined)\n\t7 turn (/node)\n\t9 run (inlined)\n\t9 main (/node)\n";
+        for (entry, callers) in
+            [("entry_SYSCALL_64", "turn run main"), ("asm_exc_page_fault", "le read turn run main")]
+        {
+            let stacks =
+                read(&format!("node 1.5: dwarf: \n\tffffffff81000cb2 {entry} ([kernel.kallsyms])\n{user}\n"));
+            let functions: Vec<_> =
+                stacks.script.lines().skip(2).filter_map(|line| line.split(' ').nth(1)).collect();
+            assert_eq!(functions.join(" "), callers);
+        }
     }
 
     #[test]
