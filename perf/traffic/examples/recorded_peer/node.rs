@@ -1,0 +1,142 @@
+//! Writes messages from fixed pieces, and keeps the pending calls.
+
+use std::collections::{HashMap, VecDeque};
+use std::hint::black_box;
+use std::time::Duration;
+
+use rustix::stdio::stdout;
+use serde::Serialize;
+use traffic::recorded::{Planned, State};
+
+/// A client that waits for the counter.
+#[derive(Clone, Copy, Default)]
+pub struct Waiting {
+    pub client: [u8; 15],
+    pub length: u8,
+    pub msg_id: u64,
+    pub delta: Option<i64>,
+}
+
+pub struct Node {
+    pub state: State,
+    /// The start of each message, up to its receiver.
+    pub head: Vec<u8>,
+    pub out: Vec<u8>,
+    /// The `msg_id` of the next message.
+    next: u64,
+    pub pending: HashMap<u64, Waiting, foldhash::fast::RandomState>,
+    /// All calls have the same timeout, so a queue is in order.
+    pub deadlines: VecDeque<(Duration, u64)>,
+    pub now: Duration,
+}
+
+impl Node {
+    pub fn new(state: State) -> Self {
+        Self {
+            state,
+            head: Vec::new(),
+            out: Vec::new(),
+            next: 0,
+            pending: HashMap::default(),
+            deadlines: VecDeque::new(),
+            now: Duration::ZERO,
+        }
+    }
+
+    #[inline(always)]
+    pub fn start(&mut self, dest: &[u8], text: &str) -> &mut Self {
+        self.out.extend_from_slice(&self.head);
+        self.out.extend_from_slice(dest);
+        self.text(r#"","body":{"type":"#).text(text)
+    }
+
+    #[inline(always)]
+    pub fn text(&mut self, text: &str) -> &mut Self {
+        self.out.extend_from_slice(text.as_bytes());
+        self
+    }
+
+    #[inline(always)]
+    pub fn number(&mut self, number: impl itoa::Integer) -> &mut Self {
+        self.text(itoa::Buffer::new().format(number))
+    }
+
+    #[inline(always)]
+    pub fn value(&mut self, value: &(impl Serialize + ?Sized)) -> &mut Self {
+        serde_json::to_writer(&mut self.out, value).unwrap();
+        self
+    }
+
+    #[inline(always)]
+    pub fn values(&mut self, range: std::ops::Range<usize>) -> &mut Self {
+        serde_json::to_writer(&mut self.out, &self.state.values[range]).unwrap();
+        self
+    }
+
+    #[inline(always)]
+    fn end(&mut self) {
+        let id = self.next;
+        self.next += 1;
+        self.text(r#","msg_id":"#).number(id).text("}}\n");
+    }
+
+    #[inline(always)]
+    pub fn reply(&mut self, to: u64) {
+        self.text(r#","in_reply_to":"#).number(to).end();
+    }
+
+    #[inline(always)]
+    pub fn end_call(&mut self, waiting: Waiting) {
+        self.pending.insert(self.next, waiting);
+        self.deadlines.push_back((self.now + Duration::from_secs(600), self.next));
+        self.end();
+    }
+
+    #[inline(always)]
+    pub fn call_if_planned(&mut self) {
+        if let Some((peer, planned)) = self.state.next_call() {
+            self.call(peer.as_bytes(), planned);
+        }
+    }
+
+    fn call(&mut self, peer: &[u8], planned: Planned) {
+        let (index, term) = (self.state.count % 100, black_box(1_u64));
+        match planned {
+            Planned::BroadcastMany => self.start(peer, r#""broadcast_many","messages":"#).values(20..21),
+            Planned::RequestVote => self
+                .start(peer, r#""request_vote","term":"#)
+                .number(term)
+                .text(r#","candidate_id":"n1","last_log_index":"#)
+                .number(index)
+                .text(r#","last_log_term":"#)
+                .number(term),
+            Planned::AppendEntries => self
+                .start(peer, r#""append_entries","term":"#)
+                .number(term)
+                .text(r#","prev_log_index":"#)
+                .number(index)
+                .text(r#","prev_log_term":"#)
+                .number(term)
+                .text(r#","leader_commit":"#)
+                .number(index)
+                .text(r#","entries":"#)
+                .values(0..0),
+            Planned::Read => self.start(peer, r#""read","key":"#).value("n0.15"),
+            Planned::Write => {
+                self.start(peer, r#""write","key":"#).value("n0.15").text(r#","value":"#).values(0..4)
+            }
+            Planned::Cas => {
+                self.start(peer, r#""cas","key":"root","from":"#).values(0..8).text(r#","to":"#).values(1..9)
+            }
+        }
+        .end_call(Waiting::default());
+    }
+
+    pub fn flush(&mut self) {
+        let mut rest = &self.out[..];
+        while !rest.is_empty() {
+            rest = &rest[rustix::io::write(stdout(), rest).unwrap()..];
+        }
+        self.out.clear();
+    }
+}
