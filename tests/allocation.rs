@@ -1,4 +1,4 @@
-//! Allocations per message after a warm-up: none for an echo or a call with a callback, and all are freed.
+//! Allocations per message after a warm-up: none for an echo or a call, and all are freed.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -265,14 +265,45 @@ fn a_hash_table_allocates_nothing_for_each_element() {
 }
 
 #[test]
-fn a_read_in_async_code_has_five_allocations() {
+fn a_read_in_async_code_allocates_nothing() {
     let handler = messenger::handler_fn(|request, cx| {
         cx.wait(request, async |node| {
             let value: i64 = Kv::<Lin, _>::new(&node).read("x").await?;
             Ok(messenger::Answer::new("read_ok").field("value", value))
         })
     });
-    assert_eq!(allocations_per_request(handler, true), 5);
+    assert_eq!(allocations_per_request(handler, true), 0);
+}
+
+#[test]
+fn a_call_that_is_awaited_directly_allocates_only_the_box_of_its_future() {
+    let handler = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            Ok(messenger::Answer::forward(&node.call("lin-kv", "read").field("key", "x").await?.body()))
+        })
+    });
+    assert_eq!(allocations_per_request(handler, true), 1);
+}
+
+#[test]
+fn a_cancelled_call_leaves_no_memory() {
+    let handler = messenger::handler_fn(|_, cx| {
+        cx.spawn(async |node| {
+            Ok(node.timeout(Duration::from_millis(1), node.call("n1", "read")).await.map(drop)?)
+        })
+    });
+    let mut node = Node::new(handler, Config::default());
+    let line = |fields: &str| format!(r#"{{"src":"c1","dest":"n1","body":{{{fields}}}}}"#) + "\n";
+    let mut now = Instant::START;
+    node.handle_bytes(now, line(r#""type":"init","node_id":"n1","node_ids":["n1"]"#).as_bytes());
+    let live = [(); 2].map(|()| {
+        for _ in 0..3000 {
+            now += Duration::from_millis(10);
+            node.handle_bytes(now, line(r#""type":"go""#).as_bytes());
+        }
+        LIVE.get()
+    });
+    assert_eq!((live[1] - live[0], node.counters().calls, node.pending_calls()), (0, 6000, 1));
 }
 
 /// Calls n2 `times` times, in the way that the request's type names.

@@ -10,7 +10,7 @@ use super::tape::narrow;
 pub(crate) const GROUP: usize = 8;
 
 /// Maximum number of digits that always fit into a `u64`.
-const DIGITS_MAX: usize = 19;
+pub(crate) const DIGITS_MAX: usize = 19;
 
 /// The powers of ten that fit into a `u64`.
 pub(crate) const POWERS_OF_TEN: [u64; DIGITS_MAX + 1] = {

@@ -94,13 +94,16 @@ fn write_halves<const N: usize>(text: &[u8], out: &mut Vec<u8>) {
 /// Appends a name as a string between two texts. If they are constants, the compiler joins them.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn write_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
+    const QUOTES: &[u8; 32] = &[b'"'; 32];
     let length = before.len() + name.len() + 2 + after.len();
-    let mut joined = [b'"'; 32];
-    if length <= joined.len() && find_special(name.as_bytes()).is_none() {
+    if length <= QUOTES.len() && find_special(name.as_bytes()).is_none() {
+        // Joined on the stack, the parts would be loaded before their stores have ended.
+        out.extend_from_slice(&QUOTES[..length]);
+        let start = out.len() - length;
+        let joined = &mut out[start..];
         joined[..before.len()].copy_from_slice(before.as_bytes());
         joined[before.len() + 1..][..name.len()].copy_from_slice(name.as_bytes());
-        joined[length - after.len()..length].copy_from_slice(after.as_bytes());
-        out.extend_from_slice(&joined[..length]);
+        joined[length - after.len()..].copy_from_slice(after.as_bytes());
     } else {
         write_any_name(before, name, after, out);
     }

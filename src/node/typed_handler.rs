@@ -156,7 +156,9 @@ fn take_offer<H: TypedHandler>(handler: &mut H, offer: Offer<'_, '_>, cx: &mut C
             }
             cx.core.writer.counters.lines += 1;
             cx.core.writer.record_received(envelope, true);
-            run_request(envelope, cx, |request, cx| TypedHandler::on_request(handler, body, request, cx));
+            run_request(envelope, cx, |request, cx| {
+                TypedHandler::on_request(handler, body.take().expect("the offer has a body"), request, cx)
+            });
             settle(handler, cx);
             if cx.out.len() < HIGH_WATER { Uptake::Taken } else { Uptake::Full }
         },

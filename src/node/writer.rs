@@ -14,7 +14,7 @@ use crate::json::write::WriteJson as _;
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
 use crate::telemetry::metrics::{Counters, Metrics};
-use crate::telemetry::trace::{Direction, Trace};
+use crate::telemetry::trace::Trace;
 use crate::time::Instant;
 use crate::wire::envelope::Envelope;
 use crate::wire::error::RpcError;
@@ -52,12 +52,14 @@ const HEADER_MAX: usize = 96;
 /// Most headers have at most this many bytes.
 const HEADER_USUAL: usize = 64;
 
-/// The index of a header in the cache. Receivers differ in their last digits, and types in their start or length.
+/// The index of a header in the cache. Nodes differ in their last digits, services in their third letter, and types in
+/// their start or length.
 #[inline(always)]
 fn header_index(dest: &[u8], kind: &[u8]) -> usize {
     let [tens, ones] = dest.last_chunk().copied().unwrap_or_default().map(usize::from);
     let initial = usize::from(kind.first().copied().unwrap_or(0));
-    (10 * tens + ones + 37 * initial + 11 * kind.len()) % HEADERS
+    let service = if let &[_, _, third, _, _, _] = dest { usize::from(third) } else { 0 };
+    (10 * tens + ones + service + 37 * initial + 11 * kind.len()) % HEADERS
 }
 
 impl MessageWriter {
@@ -118,7 +120,7 @@ impl MessageWriter {
         match &self.headers[index] {
             Some(header) if header.dest.is(dest) && header.kind.is(kind) => {
                 self.peer = header.peer;
-                self.trace.stage_sent(&header.dest, &header.kind);
+                self.trace.stage_sent(self.now, &header.dest, &header.kind);
 
                 let line = out.start_line();
                 let start = line.len();
@@ -154,7 +156,7 @@ impl MessageWriter {
         self.peer = self.peers.get(dest).copied();
         let length = line.len() - start;
         if length > HEADER_MAX {
-            self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
+            self.trace.stage_sent(self.now, &Label::new(dest), &Label::new(kind));
             return members;
         }
 
@@ -166,7 +168,7 @@ impl MessageWriter {
         header.length = length;
         header.members = members - start;
 
-        self.trace.stage_sent(&header.dest, &header.kind);
+        self.trace.stage_sent(self.now, &header.dest, &header.kind);
         members
     }
 
@@ -228,7 +230,7 @@ impl MessageWriter {
 
     /// Sends a line again, with its old `msg_id`.
     pub(super) fn send_again(&mut self, out: &mut OutBuffer, dest: &str, kind: &Label, line: &[u8]) {
-        self.trace.stage_sent(&Label::new(dest), kind);
+        self.trace.stage_sent(self.now, &Label::new(dest), kind);
         out.start_line().extend_from_slice(line);
         self.record_sent(out, b"");
     }
@@ -254,7 +256,7 @@ impl MessageWriter {
     #[inline(always)]
     fn record_sent(&mut self, out: &mut OutBuffer, in_reply_to: &[u8]) {
         let line = out.end_line();
-        if !self.trace.record(self.now, Direction::Sent, line, in_reply_to) {
+        if !self.trace.record(line, in_reply_to) {
             self.counters.trace_dropped += 1;
         }
         self.counters.sent += 1;

@@ -244,19 +244,21 @@ impl Trace {
         line: &str,
     ) -> bool {
         let slot = &mut self.ring[self.next];
+        (slot.at, slot.direction) = (now, Direction::Received);
         slot.is_own = other_dest.is_none();
         if let Some(dest) = other_dest {
             slot.own.set(dest);
         }
         slot.other.set(src);
         slot.kind.set(kind);
-        self.record(now, Direction::Received, line.as_bytes(), b"")
+        self.record(line.as_bytes(), b"")
     }
 
     /// Stages a message. If it is not sent, the next staged message replaces it.
     #[inline(always)]
-    pub(crate) fn stage_sent(&mut self, dest: &Label, kind: &Label) {
+    pub(crate) fn stage_sent(&mut self, now: Instant, dest: &Label, kind: &Label) {
         let slot = &mut self.ring[self.next];
+        (slot.at, slot.direction) = (now, Direction::Sent);
         slot.is_own = true;
         slot.other.clone_from(dest);
         slot.kind.clone_from(kind);
@@ -270,18 +272,8 @@ impl Trace {
 
     /// Records the staged message. Returns `false` if the buffer of the file is full.
     #[inline(always)]
-    pub(crate) fn record(
-        &mut self,
-        now: Instant,
-        direction: Direction,
-        line: &[u8],
-        in_reply_to: &[u8],
-    ) -> bool {
+    pub(crate) fn record(&mut self, line: &[u8], in_reply_to: &[u8]) -> bool {
         let index = self.next;
-        let slot = &mut self.ring[index];
-        slot.at = now;
-        slot.direction = direction;
-
         self.next += 1;
         if self.next == self.ring.len() {
             self.next = 0;
@@ -348,11 +340,12 @@ mod tests {
     #[test]
     fn a_message_that_is_not_sent_is_not_recorded() {
         let mut trace = Trace::new(3);
-        let stage_sent =
-            |trace: &mut Trace, dest, kind| trace.stage_sent(&Label::new(dest), &Label::new(kind));
+        let stage_sent = |trace: &mut Trace, dest, kind| {
+            trace.stage_sent(Instant::START, &Label::new(dest), &Label::new(kind))
+        };
         stage_sent(&mut trace, "c1", "a");
         stage_sent(&mut trace, "c2", "b");
-        trace.record(Instant::START, Direction::Sent, b"{}", b"");
+        trace.record(b"{}", b"");
         stage_sent(&mut trace, "c3", "c");
         let [entry] = &trace.newest(9)[..] else { panic!("{trace:?}") };
         assert_eq!((&*entry.dest, &*entry.kind, entry.direction), ("c2", "b", Direction::Sent));

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::mem::ManuallyDrop;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use serde_core::Deserialize;
 
@@ -51,10 +51,12 @@ pub enum Uptake {
 impl<'l> Offer<'l, '_> {
     /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`Uptake::Taken`]. If there are templates,
     /// this ends after one line, because they come first.
+    ///
+    /// `handle` takes the body out of its `Option`. By value, each closure on the way would copy it.
     #[inline(always)]
     pub(crate) fn take<T: Deserialize<'l>>(
         self,
-        mut handle: impl FnMut(T, &Envelope<'_>) -> Uptake,
+        mut handle: impl FnMut(&mut Option<T>, &Envelope<'_>) -> Uptake,
     ) -> Uptake {
         let Self { lines, templates } = self;
         let Some((bytes, text)) = lines.ahead() else { return Uptake::NotNow };
@@ -63,24 +65,32 @@ impl<'l> Offer<'l, '_> {
         let (nested, tape) = templates.memory();
         let Some(pass) = Pass::new(bytes, text, nested, tape) else { return Uptake::NotNow };
 
-        let mut body = BodyPass::new(pass);
-        loop {
-            let uptake =
-                take_line(&mut body, lines, has_few_templates, &mut handle).unwrap_or(Uptake::Refused);
-            if uptake != Uptake::Taken || body.pass.at() >= end {
-                return uptake;
+        // One guard for all lines: a body that leaves a guard is copied.
+        let mut is_in_type = false;
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            let mut body = BodyPass::new(pass);
+            loop {
+                let uptake = take_line(&mut body, lines, has_few_templates, &mut is_in_type, &mut handle);
+                if uptake != Some(Uptake::Taken) || body.pass.at() >= end {
+                    return uptake.unwrap_or(Uptake::Refused);
+                }
             }
-        }
+        }));
+        // The other reader repeats a panic of `T`, if the line is a request at all.
+        result.unwrap_or_else(|panic| if is_in_type { Uptake::Refused } else { resume_unwind(panic) })
     }
 }
 
 /// Reads a line with its newline, and passes it to `handle`. Returns `None` at any doubt.
+///
+/// `is_in_type` is set while `T` reads the body.
 #[inline(always)]
 fn take_line<'l, T: Deserialize<'l>>(
     body: &mut BodyPass<'l, '_>,
     lines: &mut Lines<'l>,
     leaves_flat_body: bool,
-    handle: &mut impl FnMut(T, &Envelope<'_>) -> Uptake,
+    is_in_type: &mut bool,
+    handle: &mut impl FnMut(&mut Option<T>, &Envelope<'_>) -> Uptake,
 ) -> Option<Uptake> {
     let start = body.pass.at();
     body.pass.start_line();
@@ -90,8 +100,10 @@ fn take_line<'l, T: Deserialize<'l>>(
         head.read_before_body(&mut body.pass)?;
     }
     body.open()?;
-    // The other reader repeats a panic of `T`, if the line is a request at all.
-    let Ok(Ok(value)) = catch_unwind(AssertUnwindSafe(|| T::deserialize(&mut *body))) else { return None };
+    *is_in_type = true;
+    let mut value = T::deserialize(&mut *body).ok();
+    *is_in_type = false;
+    value.as_ref()?;
     let kind = body.close()?;
     if leaves_flat_body && is_short_and_flat(&body.pass.bytes()[body.start..body.pass.at()]) {
         return None;
@@ -115,17 +127,21 @@ fn take_line<'l, T: Deserialize<'l>>(
         body: Body::new(Cow::Borrowed(kind), body.msg_id.map(Integer::new), None, text, Members::Lazy(&tape)),
         is_bare: !head.has_id,
     });
-    let uptake = handle(value, &envelope);
+    let uptake = handle(&mut value, &envelope);
     if matches!(uptake, Uptake::Taken | Uptake::Full) {
         lines.advance(text.line.len());
     }
     Some(uptake)
 }
 
-/// Whether a body certainly fits into a template, and has no array or object inside it.
+/// Whether a body certainly fits into a template, and has no nested values other than arrays of numbers.
+///
+/// An empty array can have any elements in a later line.
 #[inline(never)]
 fn is_short_and_flat(body: &[u8]) -> bool {
-    body.len() <= FLAT_BODY_MAX && memchr::memchr2(b'[', b'{', &body[1..]).is_none()
+    let inside = &body[1..];
+    let begins_numbers = |at: usize| matches!(inside[at..], [b'[', b'0'..=b'9', ..]);
+    body.len() <= FLAT_BODY_MAX && memchr::memchr2_iter(b'[', b'{', inside).all(begins_numbers)
 }
 
 /// The fields of an envelope other than `body`.

@@ -19,6 +19,9 @@ use crate::sample::sample;
 
 const READ: &str = r#"{"type":"read","msg_id":1}"#;
 
+/// A request that takes one pass even if the node has templates.
+const NESTED: &str = r#"{"type":"read","x":{},"msg_id":1}"#;
+
 /// The contents of the files in a folder of `tests`, by their names.
 fn files(folder: &str, ending: &str) -> Vec<String> {
     let entries = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(folder)).unwrap();
@@ -64,10 +67,12 @@ fn each_usual_body_takes_one_pass() {
 }
 
 #[test]
-fn all_requests_in_the_recordings_of_maelstrom_take_one_pass() {
+fn all_requests_in_the_recordings_of_maelstrom_can_take_one_pass() {
     for recording in files("data", ".jsonl") {
+        let recording: String =
+            recording.split_inclusive('\n').filter(|line| !line.contains("in_reply_to")).collect();
         let node = after(counting(), &recording);
-        let requests = recording.lines().skip(1).filter(|line| !line.contains("in_reply_to")).count();
+        let requests = recording.lines().count() - 1;
         assert_eq!(counts(node.handler()), (requests, requests), "{}", recording.lines().last().unwrap());
     }
 }
@@ -227,10 +232,24 @@ fn changed_lines_have_the_same_effects() {
 }
 
 #[test]
-fn requests_between_responses_take_one_pass() {
+fn only_nested_and_long_requests_between_responses_take_one_pass() {
     let response = line(r#"{"type":"read","in_reply_to":1}"#);
-    assert_eq!(in_one_pass(&(response + &line(READ)).repeat(3)), 3);
+    let body = |value: &str| format!(r#"{{"type":"read","x":{value},"msg_id":1}}"#);
+    let filling = |length: usize| format!("{:?}", "x".repeat(length - body(r#""""#).len()));
+    for (value, count) in
+        [("1", 0), ("[1,2]", 0), (&filling(200), 0), (&filling(201), 3), ("[]", 3), ("[[1]]", 3), ("{}", 3)]
+    {
+        assert_eq!(in_one_pass(&(response.clone() + &line(&body(value))).repeat(3)), count, "{value}");
+    }
     assert_eq!(compare::<Struct>(line(r#"{"in_reply_to":1,"type":"read"}"#).as_bytes()), 0);
+}
+
+#[test]
+fn among_many_templates_a_flat_request_takes_one_pass() {
+    let response = |number| line(&format!(r#"{{"type":"t{number}","in_reply_to":1}}"#));
+    for (templates, count) in [(31, 0), (32, 1)] {
+        assert_eq!(in_one_pass(&((0..templates).map(response).collect::<String>() + &line(READ))), count);
+    }
 }
 
 #[test]
@@ -265,13 +284,13 @@ fn only_the_first_response_of_a_layout_is_tried() {
 
 #[test]
 fn init_and_lines_for_other_nodes_reach_no_handler() {
-    assert_eq!(in_one_pass(&(INIT.to_owned() + &line(READ).replace("n1", "n2") + &line(READ))), 1);
+    assert_eq!(in_one_pass(&(INIT.to_owned() + &line(READ).replace("n1", "n2") + &line(NESTED))), 1);
 }
 
 #[test]
 fn a_refused_layout_keeps_its_template() {
-    let key = |key: &str| line(&format!(r#"{{"type":"read","key":{key},"msg_id":1}}"#));
-    let node = after(counting(), &[INIT, &key("1.5"), &key("1"), &line(READ)].concat());
+    let key = |key: &str| line(&format!(r#"{{"type":"read","key":{key},"y":{{}},"msg_id":1}}"#));
+    let node = after(counting(), &[INIT, &key("1.5"), &key("1"), &line(NESTED)].concat());
     assert_eq!(counts(node.handler()), (2, 1));
 }
 

@@ -12,6 +12,7 @@ mod buffered;
 mod error;
 mod exact;
 mod find_type;
+mod key;
 mod locate;
 mod mark;
 mod name;

@@ -8,11 +8,12 @@ use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, 
 
 use super::buffered::{buffers, has_ids, probe};
 use super::error::{Error, KIND};
+use super::key::Key;
 use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
-use crate::json::tape::{Entry, Tag, Tree};
+use crate::json::tape::Tree;
 use crate::json::text::Text;
 
 #[derive(Clone, Copy)]
@@ -135,9 +136,7 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
         let Some((text, value)) = self.members.next() else { return Ok(None) };
         self.value = value;
 
-        let whole = Tree::leaf(Entry::new(Tag::Key, 0..text.line.len()));
-        let key = seed.deserialize(Reader::new(&Source { text, superseded: &[], nans: None }, &whole));
-        key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
+        seed.deserialize(Key(text)).map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 
     #[inline(always)]
