@@ -1,4 +1,4 @@
-//! Allocations per message after a warm-up: none for an echo or a call, and all are freed.
+//! Allocations per message after a warm-up: none for an echo, a callback or a call of `Kv`, and all are freed.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;

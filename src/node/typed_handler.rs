@@ -52,9 +52,9 @@ pub trait TypedHandler: Sized + 'static {
     /// [`Body::parse`](crate::wire::Body::parse) describes the types. An unknown `type` gets error 10, and any other mismatch
     /// error 12.
     ///
-    /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run twice
-    /// for a line, and also for a line that turns out to be no request. So the log can have its panic once more than the
-    /// counters. A collection may get no hint of its size.
+    /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run
+    /// several times for a line, in a buffered type also with invented ids, and for a line that turns out to be no request.
+    /// So the log can have its panic once more than the counters. A collection may get no hint of its size.
     type Body<'a>: Deserialize<'a>;
 
     /// Handles a request whose body is read: see [`Handler::on_request`].

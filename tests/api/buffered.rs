@@ -109,7 +109,25 @@ fn a_field_for_an_id_is_read() {
 }
 
 #[test]
-fn a_wrong_first_message_hides_no_id() {
+fn an_earlier_message_hides_no_id() {
+    #[derive(Deserialize, Serialize)]
+    struct Set {
+        mode: Result<u8, u8>,
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(untagged)]
+    enum ByKeys {
+        A { a: u8 },
+        B { b: u8, msg_id: Option<u64> },
+    }
+
+    assert_like_serde_json::<ByKeys>(r#"{"type":"t","a":1,"msg_id":41}"#);
+    assert_like_serde_json::<ByKeys>(r#"{"type":"t","b":1,"msg_id":41}"#);
+
+    assert!(read::<Both<Set, Ids>>(r#"{"type":"t","mode":{"No":1},"msg_id":41}"#).is_string());
+    assert_like_serde_json::<Both<Set, Ids>>(r#"{"type":"t","mode":{"Ok":1},"msg_id":41}"#);
+
     assert!(read::<Both<Tagged, Ids>>(r#"{"type":"add","msg_id":41}"#).is_string());
     assert_like_serde_json::<Both<Tagged, Ids>>(r#"{"type":"add","delta":1,"msg_id":41}"#);
 }
@@ -134,6 +152,7 @@ fn a_type_without_such_a_field_gets_no_id() {
     #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
     enum Strict {
         Any { key: String },
+        Reply { in_reply_to: Option<u64> },
     }
 
     let body = r#"{"type":"any","key":"old","key":"k","msg_id":41}"#;
@@ -142,6 +161,10 @@ fn a_type_without_such_a_field_gets_no_id() {
     assert_eq!(read::<Tagged>(body), expected);
     assert_eq!(read::<Both<(), BTreeMap<String, String>>>(body), expected);
     assert_eq!(read::<Value>(body), expected);
+    assert_eq!(
+        read::<Strict>(r#"{"type":"reply","msg_id":41}"#),
+        json!({"type": "reply", "in_reply_to": null})
+    );
 }
 
 #[test]
@@ -156,6 +179,6 @@ fn an_error_for_an_integer_key_names_the_tag() {
     for error in errors {
         assert!(error.contains("`#[serde(tag)]` and `flatten` cannot read integer keys"), "{error}");
     }
-    let wrong_value = read::<Tagged>(r#"{"type":"add","delta":"4","msg_id":1}"#);
+    let wrong_value = read::<Tagged>(r#"{"type":"add","delta":"4","4":0,"msg_id":1}"#);
     assert_eq!(wrong_value, r#"body: expected an integer of 64 bits, found "4""#);
 }

@@ -1,18 +1,19 @@
 //! Bodies that serde buffers before it reads them: types with `#[serde(tag)]`, `flatten` or `untagged`.
 //!
-//! Such a type does not list its fields. It has to see `msg_id` and `in_reply_to` if it has a field for one of them. All
-//! others must not see them: `deny_unknown_fields` would refuse them, and a flattened map would collect them.
+//! Such a type does not list its fields. It has to see `msg_id` or `in_reply_to` if it has a field of that name. Otherwise
+//! it must not see them: `deny_unknown_fields` would refuse them, and a flattened map would collect them.
 //!
-//! So the first body of each `type` is also read with each id twice. Only a struct with that field reports a duplicate.
+//! So the first valid body of each `type` is probed: it is also read with an id twice. Only a struct with that field
+//! reports a duplicate.
 
 use std::any::type_name;
 use std::cell::RefCell;
 use std::sync::Once;
 
 use serde_core::de::value::{BorrowedStrDeserializer, BytesDeserializer};
-use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
+use serde_core::de::{self, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
-use super::error::{Error, Expected, watch_duplicates};
+use super::error::{Error, watch_duplicates};
 use super::read::{Reader, Source};
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
@@ -27,12 +28,23 @@ thread_local! {
     static KNOWN: RefCell<Vec<Known>> = const { RefCell::new(Vec::new()) };
 }
 
+/// Which of `type`, `msg_id` and `in_reply_to` a type sees.
+pub(super) type Reserved = &'static [&'static str];
+
+/// The bodies that share the result of a probe.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Shape {
+    /// Identifies the Rust type, which has no `TypeId` if it borrows.
+    pub(super) reader: usize,
+    /// For an `untagged` enum, a hash of the keys, which select its variant. Otherwise 0.
+    pub(super) keys: u64,
+}
+
 /// The result of a probe.
 struct Known {
-    /// Identifies the Rust type, which has no `TypeId` if it borrows.
-    type_key: usize,
+    shape: Shape,
     kind: Box<str>,
-    has_ids: bool,
+    reserved: Reserved,
 }
 
 /// Whether the visitor of a body without a list of fields buffers that body.
@@ -49,20 +61,20 @@ pub(super) fn buffers<V>() -> bool {
     }
 }
 
-/// Whether a type has a field for an id in messages of this `kind`. Calls `probe` unless the result is known.
-#[inline]
-pub(super) fn has_ids(type_key: usize, kind: &str, probe: impl FnOnce() -> Option<bool>) -> bool {
-    known(type_key, kind)
-        .unwrap_or_else(|| probe().inspect(|&has_ids| remember(type_key, kind, has_ids)).unwrap_or(false))
+/// Whether `T` is serde's buffer. That type is private, so only its name identifies it.
+#[inline(always)]
+pub(super) fn is_buffer<T>() -> bool {
+    let name = type_name::<T>();
+    name.starts_with("serde") && name.strip_suffix("<'_>").unwrap_or(name).ends_with("::content::Content")
 }
 
-fn known(type_key: usize, kind: &str) -> Option<bool> {
-    let matches = |known: &&Known| known.type_key == type_key && *known.kind == *kind;
-    KNOWN.try_with(|all| all.borrow().iter().find(matches).map(|known| known.has_ids)).ok()?
+/// Returns the result of an earlier probe, for a message of type `kind`.
+pub(super) fn known(shape: Shape, kind: &str) -> Option<Reserved> {
+    let matches = |known: &&Known| known.shape == shape && *known.kind == *kind;
+    KNOWN.try_with(|all| all.borrow().iter().find(matches).map(|known| known.reserved)).ok()?
 }
 
-#[cold]
-fn remember(type_key: usize, kind: &str, has_ids: bool) {
+pub(super) fn remember(shape: Shape, kind: &str, reserved: Reserved) {
     if kind.len() > KIND_MAX {
         return;
     }
@@ -72,30 +84,28 @@ fn remember(type_key: usize, kind: &str, has_ids: bool) {
         if all.len() == KNOWN_MAX {
             all.clear();
         }
-        all.push(Known { type_key, kind: kind.into(), has_ids });
+        all.push(Known { shape, kind: kind.into(), reserved });
     });
 }
 
-/// Finds whether `T` has a field for an id. `members` are those of a body without its ids.
-///
-/// Returns `None` if a wrong field of this body can have hidden the answer.
-pub(super) fn probe<'de, T: Deserialize<'de>>(
-    kind: &str,
-    members: impl MapAccess<'de, Error = Error>,
-) -> Option<bool> {
-    log_remedy(type_name::<T>());
-
-    let body = Probe { kind, ids: &["msg_id", "msg_id", "in_reply_to", "in_reply_to"], members };
-    let (result, has_duplicate) = watch_duplicates(|| T::deserialize(body));
-    match result.err().map(|error| error.0.expected) {
-        _ if has_duplicate => Some(true),
-        // The type refuses the ids, or has no variant for this body.
-        None | Some(Expected::Fields(_) | Expected::Variants(_) | Expected::Valid(_)) => Some(false),
-        Some(Expected::Field(_) | Expected::Type(_) | Expected::Text(_)) => None,
+/// Finds the reserved fields of a type. `read` reads it from a [`Probe`] with these ids.
+pub(super) fn find_reserved(read: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
+    let has_duplicate = |ids: &[&'static str]| watch_duplicates(|| read(ids)).1;
+    // A struct that requires one id reads its flattened parts only if it gets that id.
+    if has_duplicate(&["msg_id", "msg_id"]) {
+        if !has_duplicate(&["msg_id", "in_reply_to", "in_reply_to"]) {
+            return &["type", "msg_id"];
+        }
+    } else if !has_duplicate(&["in_reply_to", "in_reply_to"]) {
+        return &["type"];
+    } else if !has_duplicate(&["in_reply_to", "msg_id", "msg_id"]) {
+        return &["type", "in_reply_to"];
     }
+    &["type", "msg_id", "in_reply_to"]
 }
 
-fn log_remedy(name: &str) {
+/// Logs once that serde buffers the type of this name.
+pub(super) fn log_remedy(name: &str) {
     static LOGGED: Once = Once::new();
     LOGGED.call_once(|| {
         log::info!(
@@ -105,12 +115,13 @@ fn log_remedy(name: &str) {
     });
 }
 
-/// A body that begins with each id twice.
-struct Probe<'k, M> {
-    kind: &'k str,
+/// A body that begins with invented ids.
+pub(super) struct Probe<'k, M> {
+    pub(super) kind: &'k str,
     /// The ids whose values are not read yet.
-    ids: &'static [&'static str],
-    members: M,
+    pub(super) ids: &'k [&'static str],
+    /// The members of the real body, without its ids.
+    pub(super) members: M,
 }
 
 impl<'de, M: MapAccess<'de, Error = Error>> MapAccess<'de> for Probe<'_, M> {
@@ -223,13 +234,14 @@ mod tests {
     #[test]
     fn results_are_kept_up_to_the_limits() {
         let kind = "k".repeat(KIND_MAX);
-        for type_key in 0..KNOWN_MAX {
-            assert!(has_ids(type_key, &kind, || Some(true)));
+        let shape = |reader| Shape { reader, keys: 0 };
+        for reader in 0..KNOWN_MAX {
+            remember(shape(reader), &kind, &["type"]);
         }
-        assert!(has_ids(0, &"k".repeat(KIND_MAX + 1), || Some(true)));
-        assert_eq!(known(0, &kind), Some(true));
+        remember(shape(0), &"k".repeat(KIND_MAX + 1), &[]);
+        assert_eq!(known(shape(0), &kind), Some(&["type"][..]));
 
-        assert!(!has_ids(0, "other", || Some(false)));
-        assert_eq!((known(0, &kind), known(0, "other")), (None, Some(false)));
+        remember(shape(0), "other", &[]);
+        assert_eq!((known(shape(0), &kind), known(shape(0), "other")), (None, Some(&[][..])));
     }
 }

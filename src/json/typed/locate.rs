@@ -52,10 +52,11 @@ pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Detai
     SchemaError { field: beginning(&path, PATH_MAX).into_owned().into(), expected, found }
 }
 
-/// Whether `name` is an integer, and a key inside `value`. Only serde's buffer passes such a key on as a string.
+/// Whether `name` is an integer, and occurs in `value` only as a key. Only serde's buffer passes such a key on as a string.
 fn is_integer_key(name: &str, value: &str) -> bool {
     let is_key = |after: &str| after.trim_ascii_start().starts_with(':');
-    name.parse::<i128>().is_ok() && value.split(&format!("\"{name}\"")).skip(1).any(is_key)
+    let quoted = format!("\"{name}\"");
+    name.parse::<i128>().is_ok() && value.contains(&quoted) && value.split(&quoted).skip(1).all(is_key)
 }
 
 /// An array or object that is not closed.

@@ -33,18 +33,20 @@ mod variants;
 mod write;
 mod write_body;
 
+use std::any::type_name;
 use std::ops::ControlFlow;
 
 use serde_core::de::Deserialize;
 
-use self::error::Error;
+use self::buffered::{Reserved, Shape, find_reserved, log_remedy, remember};
+use self::error::{Error, Expected};
 use self::locate::{explain, superseded};
 use self::nan::read_with_nans;
 pub(crate) use self::nan::write_record;
 pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
-use self::read_body::{BodyReader, probe_ids};
+use self::read_body::BodyReader;
 #[cfg(unix)]
 pub(crate) use self::tables::SortTables;
 use self::untagged::read_untagged;
@@ -144,7 +146,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
         let source = Source { text: *line, superseded: &superseded, nans: None };
-        let body = BodyReader { source: &source, members, kind, probe: probe_ids::<T> };
+        let body = BodyReader { source: &source, members, kind, probe: probe_reserved::<T> };
         match T::deserialize(body) {
             Ok(value) => return Ok(value),
             Err(error) => match after_error(body, error) {
@@ -153,6 +155,24 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
             },
         }
     }
+}
+
+/// Finds the reserved fields of a type that serde [buffers](buffered).
+#[cold]
+fn probe_reserved<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>, shape: Shape) -> Reserved {
+    log_remedy(type_name::<T>());
+    let accepts = |ids: &[&'static str]| body.read_probe::<T>(ids, |_| true).is_ok();
+    let reserved = find_reserved(&accepts);
+
+    // A wrong value can end a probe before the field for an id, so its result says nothing about later bodies.
+    let lacks_type = || {
+        let only_type = body.read_probe::<T>(&reserved[1..], |key| key == "\"type\"");
+        only_type.is_err_and(|error| matches!(error.0.expected, Expected::Variants(_)))
+    };
+    if accepts(&reserved[1..]) || lacks_type() || read_untagged::<T>(body).is_some() {
+        remember(shape, body.kind, reserved);
+    }
+    reserved
 }
 
 /// Returns the result for a body that `T` has refused, or the keys that a second attempt has to skip.

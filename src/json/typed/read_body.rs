@@ -1,12 +1,14 @@
 //! Reads bodies of messages by the positions of their members.
 
+use std::hash::BuildHasher as _;
 use std::marker::PhantomData;
 use std::slice;
 
+use foldhash::fast::FixedState;
 use serde_core::de::value::StrDeserializer;
 use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
-use super::buffered::{buffers, has_ids, probe};
+use super::buffered::{Probe, Reserved, Shape, buffers, is_buffer, known};
 use super::error::{Error, KIND};
 use super::key::Key;
 use super::locate::superseded;
@@ -22,20 +24,38 @@ pub(super) struct BodyReader<'de, 't> {
     pub(super) members: &'t Members<'de>,
     /// The type of the message.
     pub(super) kind: &'t str,
-    /// [`probe_ids`] for the type that is read. Types share its address only if they have the same code.
-    pub(super) probe: fn(BodyReader<'de, '_>) -> Option<bool>,
-}
-
-/// Runs a [`probe`] with the members of a body.
-#[cold]
-pub(super) fn probe_ids<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>) -> Option<bool> {
-    // A repeated key of the body would count as a duplicate too.
-    let source = &Source { superseded: &superseded(body.text()), ..*body.source };
-    let members = Visible { source, members: body.members.iter(), fields: &["type"] };
-    probe::<T>(body.kind, BodyMembers { source, members, value: Tree::EMPTY })
+    /// Probes a [buffered](super::buffered) type. Types share its address only if they have the same code.
+    pub(super) probe: fn(BodyReader<'de, '_>, Shape) -> Reserved,
 }
 
 impl<'de> BodyReader<'de, '_> {
+    /// Reads a `T` from these invented ids, and from the members whose quoted keys `keeps` accepts.
+    pub(super) fn read_probe<T: Deserialize<'de>>(
+        self,
+        ids: &[&'static str],
+        keeps: fn(&str) -> bool,
+    ) -> Result<(), Error> {
+        // A repeated key of the body would count as a duplicate too.
+        let source = &Source { superseded: &superseded(self.text()), ..*self.source };
+        let members = Visible { source, members: self.members.iter(), fields: &["type"] };
+        let members =
+            BodyMembers { source, members: members.filter(|(key, _)| keeps(key.line)), value: Tree::EMPTY };
+        T::deserialize(Probe { kind: self.kind, ids, members }).map(drop)
+    }
+
+    /// Returns the reserved fields of a buffered type.
+    fn reserved(self, is_untagged: bool) -> Reserved {
+        let keys = if is_untagged { self.hash_of_keys() } else { 0 };
+        let shape = Shape { reader: self.probe as usize, keys };
+        known(shape, self.kind).unwrap_or_else(|| (self.probe)(self, shape))
+    }
+
+    /// The order of the keys does not change the hash.
+    fn hash_of_keys(self) -> u64 {
+        let keys = self.members.iter().map(|(key, _)| &self.source.text.line.as_bytes()[key.range()]);
+        keys.fold(0, |sum, key| FixedState::default().hash_one(key).wrapping_add(sum))
+    }
+
     #[inline]
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
         let source = self.source;
@@ -161,10 +181,8 @@ impl<'de> de::Deserializer<'de> for BodyReader<'de, '_> {
 
     /// Maps and [buffered](super::buffered) types call this method. They need the field `type`.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if buffers::<V>() && has_ids(self.probe as usize, self.kind, || (self.probe)(self)) {
-            return self.visit(&["type", "msg_id", "in_reply_to"], visitor);
-        }
-        self.visit(&["type"], visitor)
+        let fields = if buffers::<V>() { self.reserved(is_buffer::<V::Value>()) } else { &["type"] };
+        self.visit(fields, visitor)
     }
 
     #[inline]

@@ -3,12 +3,12 @@
 //! serde buffers the body and tries each variant on the buffer. There, an inner enum cannot find the `type` among the fields.
 //! It needs serde's own notation: `{"add":{"delta":1}}`, or `"read"` for a variant without fields.
 
-use std::any::type_name;
 use std::iter;
 
 use serde_core::de::value::MapDeserializer;
 use serde_core::de::{self, Deserialize, IntoDeserializer, Visitor};
 
+use super::buffered::is_buffer;
 use super::error::Error;
 use super::read_body::BodyReader;
 use super::variants::Lookup;
@@ -73,12 +73,6 @@ impl<'de> de::Deserializer<'de> for Rewritten<'de, '_> {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
         newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
     }
-}
-
-/// Whether `T` is serde's buffer. That type is private, so only its name identifies it.
-fn is_buffer<T>() -> bool {
-    let name = type_name::<T>();
-    name.starts_with("serde") && name.strip_suffix("<'_>").unwrap_or(name).ends_with("::content::Content")
 }
 
 /// The members of a body without `type`, `msg_id` and `in_reply_to`.
