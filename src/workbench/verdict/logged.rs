@@ -127,16 +127,17 @@ impl Stderr<'_> {
                 return Some(Error { node, at, line, class: Class::Bug, is_exception: false, text, place });
             }
 
-            // If `main` returns an error of the durable log, Rust's own line only refers to the logged one.
-            if excerpt.line.strip_suffix(" }").is_some_and(|line| line.ends_with(LOGGED_ERROR)) {
-                return None;
-            }
-
             let is_exception = excerpt.is_exception() && !excerpt.is_handled();
             let place = is_exception.then(|| excerpt.place()).flatten();
             let class = classify(excerpt.line, is_exception, place.is_some())?;
+
+            // If `main` returns or unwraps an error of the durable log, Rust's own text only refers to the logged line.
+            let text = text(excerpt);
+            if text.strip_suffix(" }").is_some_and(|text| text.ends_with(LOGGED_ERROR)) {
+                return None;
+            }
             let is_exception = is_exception || excerpt.line.starts_with(STORE_ERROR);
-            Some(Error { node, at: self.times[line], line, class, is_exception, text: text(excerpt), place })
+            Some(Error { node, at: self.times[line], line, class, is_exception, text, place })
         })
     }
 }
@@ -185,8 +186,13 @@ fn classify(line: &str, is_exception: bool, has_trace: bool) -> Option<Class> {
 /// Returns the text of an error. Rust prints that of a panic below its place.
 fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
     // The test has chosen the folder, and its path would displace the reason.
-    if let Some((_, reason)) = line.strip_prefix(STORE_ERROR).and_then(|rest| rest.split_once(", record ")) {
-        return format!("stored record {reason}");
+    if let Some(rest) = line.strip_prefix(STORE_ERROR) {
+        if let Some((_, reason)) = rest.split_once(", record ") {
+            return format!("stored record {reason}");
+        }
+        if let Some((_, reason)) = rest.split_once(" is damaged: ") {
+            return format!("data folder is damaged: {reason}");
+        }
     }
     match after.first() {
         Some(next) if line.contains(" panicked at ") && line.ends_with(':') => format!("{line} {next}"),
@@ -273,6 +279,21 @@ mod tests {
     fn errors(stderr: &str) -> Vec<Error> {
         let lines: Vec<_> = stderr.lines().collect();
         Stderr { times: vec![Instant::START; lines.len()], lines }.errors(0).collect()
+    }
+
+    #[test]
+    fn an_error_of_the_durable_log_is_quoted_without_its_path() {
+        for (reason, expected) in
+            [(", record 1: no", "stored record 1: no"), (" is damaged: no", "data folder is damaged: no")]
+        {
+            for ending in ["Error", "thread 'main' panicked at src/main.rs:3:9:\nthe node runs"] {
+                let errors = errors(&format!(
+                    "{STORE_ERROR}/a/n0{reason}\n{ending}: Custom {{ kind: Other, error: see above }}"
+                ));
+                let texts: Vec<_> = errors.iter().map(|error| (&*error.text, error.is_exception)).collect();
+                assert_eq!(texts, [(expected, true)]);
+            }
+        }
     }
 
     #[test]
