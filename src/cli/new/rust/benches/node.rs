@@ -19,6 +19,15 @@ fn line(msg_id: u64, fields: &str) -> String {
     format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":{msg_id},{fields}}}}}"#) + "\n"
 }
 
+fn first_and_last(messages: &str) -> String {
+    let lines: Vec<_> = messages.lines().collect();
+    match lines.len() {
+        0 => "none".to_owned(),
+        1..=20 => lines.join("\n"),
+        count => [&lines[..10], &["…"], &lines[count - 10..]].concat().join("\n"),
+    }
+}
+
 /// One node with Maelstrom's services, in virtual time.
 struct Cluster {
     node: messenger::node::Node<node::Node>,
@@ -26,10 +35,11 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Sends a request. Delivers the node's messages to itself, and fires its timers until it responds. Returns its output.
-    fn exchange(&mut self, request: &str) -> String {
+    /// Passes input to the node, and returns its output. Delivers its messages to itself and fires its timers, until
+    /// `is_done` accepts the output, or the timeout has passed.
+    fn run(&mut self, input: &str, is_done: fn(&str) -> bool) -> String {
         let deadline = self.now + TIMEOUT;
-        let mut input = request.to_owned();
+        let mut input = input.to_owned();
         let mut messages = String::new();
         for _ in 0..TURNS_MAX {
             let output = String::from_utf8_lossy(self.node.handle_bytes(self.now, input.as_bytes()));
@@ -37,20 +47,22 @@ impl Cluster {
             messages += &output;
             if input.is_empty() {
                 match self.node.poll_timeout() {
-                    Some(due) if due <= deadline && !messages.contains(TO_CLIENT) => {
-                        self.now = self.now.max(due)
-                    }
+                    Some(due) if due <= deadline && !is_done(&messages) => self.now = self.now.max(due),
                     _ => break,
                 }
             }
         }
+        messages
+    }
 
-        let first_lines = || messages.split_inclusive('\n').take(20).collect::<String>();
+    /// Sends a request, and returns the output up to its response.
+    fn exchange(&mut self, request: &str) -> String {
+        let messages = self.run(request, |messages| messages.contains(TO_CLIENT));
         let response = messages.lines().find(|line| line.starts_with(TO_CLIENT));
         assert!(
-            response.is_some_and(|response| !response.contains(r#""body":{"type":"error""#)),
-            "a request got an error or no response: {request}The node has no peers, and has sent:\n{}",
-            first_lines()
+            response.is_some_and(|response| !response.contains(r#""type":"error""#)),
+            "a single request got an error, or no response within 5 s: {request}The node has no peers. Its messages:\n{}",
+            first_and_last(&messages)
         );
         messages
     }
@@ -60,7 +72,9 @@ fn requests(criterion: &mut Criterion) {
     // The settings of `TypedHandler::config` apply here too.
     let node = messenger::node::Node::new(node::Node::default(), Config::default()).with_services();
     let mut cluster = Cluster { node, now: Instant::START };
-    cluster.exchange(&line(0, INIT));
+    // The node gets some time for its start, such as an election.
+    cluster.run(&line(0, INIT), |_| false);
+    let (started, errors) = (cluster.now, cluster.node.counters().errors);
 
     // Each request has its own `msg_id`, so that it is no duplicate.
     let mut msg_ids = 1..;
@@ -70,7 +84,7 @@ fn requests(criterion: &mut Criterion) {
     };
 
     let messages: String = input(1).iter().map(|request| cluster.exchange(request)).collect();
-    let waits = cluster.now > Instant::START || messages.contains(TO_ITSELF);
+    let waits = cluster.now > started || messages.contains(TO_ITSELF);
     // Requests that make calls can compete for a key of a service, so they arrive one at a time.
     let batch = if waits || messages.lines().count() > 1000 { 1 } else { 1000 };
 
@@ -84,14 +98,12 @@ fn requests(criterion: &mut Criterion) {
         };
         bencher.iter_batched_ref(|| input(batch), handle, BatchSize::PerIteration);
     });
-    // `exchange` has checked each response to the client. A node may refuse its own calls.
-    assert!(waits || cluster.node.counters().errors == 0, "the node has responded with errors");
-    assert_eq!(
-        cluster.node.pending_calls(),
-        0,
-        "calls have no response, as in:\n{}",
-        cluster.exchange(&input(1)[0])
-    );
+    // Otherwise `exchange` has checked each response.
+    if !waits {
+        let counters = cluster.node.counters();
+        assert_eq!(counters.errors, errors, "the node has responded with errors");
+        assert!(counters.sent >= counters.lines, "the node has stopped responding");
+    }
 }
 
 criterion_group!(benches, requests);

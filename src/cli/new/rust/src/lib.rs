@@ -11,7 +11,8 @@ const ATTEMPTS: u32 = 1;
 
 /// Requests. Each variant has the type and the fields of a message: `Echo` is the type `"echo"`.
 ///
-/// If you paste an enum with `#[serde(tag = "type")]`, delete the tag: it is not needed, and it is slow.
+/// If you paste an enum with `#[serde(tag = "type")]`, delete the tag: it is not needed, and it is slow. Also delete
+/// a struct with `msg_id` and `#[serde(flatten)]` around it: the library handles the ids.
 /// A `Cow<'a, str>` borrows from the line only with `#[serde(borrow)]`. A borrowed body cannot enter `cx.wait`.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
