@@ -296,14 +296,14 @@ fn a_cancelled_call_leaves_no_memory() {
     let line = |fields: &str| format!(r#"{{"src":"c1","dest":"n1","body":{{{fields}}}}}"#) + "\n";
     let mut now = Instant::START;
     node.handle_bytes(now, line(r#""type":"init","node_id":"n1","node_ids":["n1"]"#).as_bytes());
-    let live = [(); 2].map(|()| {
+    let bytes = [(); 2].map(|()| {
         for _ in 0..3000 {
             now += Duration::from_millis(10);
             node.handle_bytes(now, line(r#""type":"go""#).as_bytes());
         }
         LIVE.get()
     });
-    assert_eq!((live[1] - live[0], node.counters().calls, node.pending_calls()), (0, 6000, 1));
+    assert_eq!((bytes[1] - bytes[0], node.counters().calls, node.pending_calls()), (0, 6000, 1));
 }
 
 /// Calls n2 `times` times, in the way that the request's type names.

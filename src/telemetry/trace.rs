@@ -341,7 +341,7 @@ mod tests {
     fn a_message_that_is_not_sent_is_not_recorded() {
         let mut trace = Trace::new(3);
         let stage_sent = |trace: &mut Trace, dest, kind| {
-            trace.stage_sent(Instant::START, &Label::new(dest), &Label::new(kind))
+            trace.stage_sent(Instant::START, &Label::new(dest), &Label::new(kind));
         };
         stage_sent(&mut trace, "c1", "a");
         stage_sent(&mut trace, "c2", "b");

@@ -79,9 +79,13 @@ impl TypedHandler for Callbacks {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // The prepared responses need known ids. Under valgrind, no response may count as late.
-    let config =
-        Config { first_call_id: Some(0), answer_within: Duration::from_secs(600), ..Config::default() };
+    // The prepared responses need known ids, of the length that `messenger::run` draws.
+    // Under valgrind, no response may count as late.
+    let config = Config {
+        first_call_id: Some(1_000_000_000_000_001),
+        answer_within: Duration::from_secs(600),
+        ..Config::default()
+    };
     let options = Options { log_level: None, stats_interval: Duration::MAX, ..Options::default() };
     match std::env::args().nth(1).as_deref() {
         Some("awaited") => run_with(Counter, config, &options)?,

@@ -109,8 +109,8 @@ pub(super) fn log_remedy(name: &str) {
     static LOGGED: Once = Once::new();
     LOGGED.call_once(|| {
         log::info!(
-            "serde buffers each `{name}`, which is slow: read the body as a plain enum, and delete `#[serde(tag)]`, \
-             `flatten` and `untagged`; see \"Make your node faster\" in docs/performance.md"
+            "serde buffers each `{name}`, which is slow: delete `#[serde(tag)]`, and read the body as one enum, without a \
+             `flatten` or `untagged` type around it; see docs/performance.md in Messenger's manual"
         );
     });
 }

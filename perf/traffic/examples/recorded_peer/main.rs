@@ -1,6 +1,6 @@
 //! `recorded_peer WORKLOAD PLAN` and `recorded_peer counter` are careful nodes on `serde_json`.
 //!
-//! They send the same bytes as `recorded_node` and `counter_node`. They keep a deadline for each call, but cannot retry.
+//! They send the same messages as `recorded_node` and `counter_node`. They keep a deadline for each call, but cannot retry.
 
 mod node;
 mod workloads;
@@ -35,7 +35,7 @@ fn run<W: Workload>(plan: &str) {
     loop {
         // Without a pending call, the read itself waits.
         if let Some(&(deadline, _)) = node.deadlines.front() {
-            let timeout = (deadline - node.now).try_into().unwrap();
+            let timeout = deadline.saturating_sub(node.now).try_into().unwrap();
             assert!(
                 poll(&mut [PollFd::new(&stdin(), PollFlags::IN)], Some(&timeout)).unwrap() > 0,
                 "a call timed out"

@@ -8,6 +8,8 @@ use rustix::stdio::stdout;
 use serde::Serialize;
 use traffic::recorded::{Planned, State};
 
+const TIMEOUT_SECONDS: u64 = 600;
+
 /// A client that waits for the counter.
 #[derive(Clone, Copy, Default)]
 pub struct Waiting {
@@ -88,7 +90,7 @@ impl Node {
     #[inline(always)]
     pub fn end_call(&mut self, waiting: Waiting) {
         self.pending.insert(self.next, waiting);
-        self.deadlines.push_back((self.now + Duration::from_secs(600), self.next));
+        self.deadlines.push_back((self.now + Duration::from_secs(TIMEOUT_SECONDS), self.next));
         self.end();
     }
 

@@ -1,4 +1,5 @@
 //! A flat, borrowed struct for the messages of each workload, and their handlers.
+#![allow(clippy::struct_field_names, reason = "the names are those in the messages")]
 
 use std::borrow::Cow;
 use std::hint::black_box;
@@ -326,7 +327,7 @@ impl Workload for Counter<'_> {
         let client = &waiting.client[..waiting.length.into()];
         match (kind, code, waiting.delta) {
             ("read_ok", _, None) | ("error", 20, None) => {
-                node.start(client, r#""read_ok","value":"#).number(value).reply(waiting.msg_id)
+                node.start(client, r#""read_ok","value":"#).number(value).reply(waiting.msg_id);
             }
             ("read_ok", _, Some(delta)) | ("error", 20, Some(delta)) => node
                 .start(b"lin-kv", r#""cas","key":"sum","from":"#)
