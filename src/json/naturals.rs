@@ -5,7 +5,7 @@ use memchr::memchr_iter;
 use super::lanes::{Bits, WIDTH, equal, non_digits};
 use super::scalar::{digits_len, leading_digits};
 use super::scan::block;
-use super::tape::{Entry, Tag, Tree, narrow};
+use super::tape::{Entry, TEXT_MAX, Tag, Tree};
 
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
@@ -97,7 +97,8 @@ impl Iterator for Naturals<'_> {
     #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         while self.at < self.end {
-            let start = narrow(self.at) as usize;
+            // The mask changes nothing. It shows the compiler that the end of the number fits into an entry.
+            let start = self.at & TEXT_MAX;
             let length =
                 block(self.text, start).map_or_else(|| digits_len(&self.text[start..]), leading_digits);
             self.at = start + length + 1;

@@ -7,22 +7,21 @@ use super::read::{Reader, Source};
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
 
-/// A key with its quotes. A derived struct reads it as an identifier, which needs no [`Reader`] unless it has escapes.
+/// A key with its quotes. As a string without escapes, it needs no [`Reader`].
 pub(super) struct Key<'de>(pub(super) Text<'de>);
 
-impl<'de> Key<'de> {
-    #[inline(never)]
-    fn with_reader<T>(self, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
-        let whole = Tree::leaf(Entry::new(Tag::Key, 0..self.0.line.len()));
-        read(Reader::new(&Source { text: self.0, superseded: &[], nans: None }, &whole))
-    }
+/// Takes the parts of a key one by one, so that they stay in registers.
+#[inline(never)]
+fn with_reader<'de, T>(line: &'de str, escapes: bool, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
+    let whole = Tree::leaf(Entry::new(Tag::Key, 0..line.len()));
+    read(Reader::new(&Source { text: Text { line, escapes }, superseded: &[], nans: None }, &whole))
 }
 
 macro_rules! forward_to_reader {
     ($($method:ident($($name:ident: $type:ty),*))*) => {$(
         #[inline]
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Error> {
-            self.with_reader(|reader| reader.$method($($name,)* visitor))
+            with_reader(self.0.line, self.0.escapes, |reader| reader.$method($($name,)* visitor))
         }
     )*};
 }
@@ -31,18 +30,25 @@ impl<'de> Deserializer<'de> for Key<'de> {
     type Error = Error;
 
     #[inline(always)]
-    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.0.line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             Some(name) if !self.0.escapes => visitor.visit_borrowed_str(name),
-            _ => self.with_reader(|reader| reader.deserialize_identifier(visitor)),
+            _ => with_reader(self.0.line, self.0.escapes, |reader| reader.deserialize_str(visitor)),
         }
     }
 
+    #[inline(always)]
+    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_any(visitor)
+    }
+
+    serde_core::forward_to_deserialize_any! { char str string }
+
     forward_to_reader! {
-        deserialize_any() deserialize_ignored_any() deserialize_bool() deserialize_f32() deserialize_f64()
+        deserialize_ignored_any() deserialize_bool() deserialize_f32() deserialize_f64()
         deserialize_i8() deserialize_i16() deserialize_i32() deserialize_i64() deserialize_i128()
         deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_u128()
-        deserialize_char() deserialize_str() deserialize_string() deserialize_bytes() deserialize_byte_buf()
+        deserialize_bytes() deserialize_byte_buf()
         deserialize_option() deserialize_unit() deserialize_seq() deserialize_map() deserialize_tuple(length: usize)
         deserialize_unit_struct(name: &'static str) deserialize_newtype_struct(name: &'static str)
         deserialize_tuple_struct(name: &'static str, length: usize)
