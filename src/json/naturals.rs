@@ -5,7 +5,7 @@ use memchr::memchr_iter;
 use super::lanes::{Bits, WIDTH, equal, non_digits};
 use super::scalar::{digits_len, leading_digits};
 use super::scan::block;
-use super::tape::{Entry, TEXT_MAX, Tag, Tree};
+use super::tape::{Entry, Tag, Tree, narrow};
 
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
@@ -97,10 +97,9 @@ impl Iterator for Naturals<'_> {
     #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         while self.at < self.end {
-            // The mask changes nothing. It shows the compiler that the end of the number fits into an entry.
-            let start = self.at & TEXT_MAX;
+            let start = narrow(self.at) as usize;
             let length =
-                block(self.text, start).map_or_else(|| digits_len(&self.text[start..]), leading_digits);
+                block(self.text, start).map_or_else(|| last_digits_len(self.text, start), leading_digits);
             self.at = start + length + 1;
             // Otherwise, this was the space after a comma.
             if length > 0 {
@@ -117,6 +116,13 @@ impl Iterator for Naturals<'_> {
             Some(rest) => 1 + memchr_iter(b',', rest).count(),
         }
     }
+}
+
+/// The number of digits from `start` on, where less than a block of the text remains.
+#[cold]
+#[inline(never)]
+fn last_digits_len(text: &[u8], start: usize) -> usize {
+    digits_len(&text[start..])
 }
 
 #[cfg(test)]
