@@ -38,6 +38,6 @@ fn the_logged_line_is_no_error() {
 fn the_reason_for_a_refused_record_is_the_cause_of_the_exit() {
     let (status, stdout) = test("tagged-record", &["--json", "--fault", "kill n0 at 1s for 0.5s"]);
     let cause = stdout.parse::<serde_json::Value>().unwrap()["stderr_cause"].to_string();
-    assert_eq!(status, Some(1));
+    assert_eq!(status, Some(255));
     assert!(cause.contains("stored record 1: ") && cause.contains("`#[serde(tag)]`"), "{cause}");
 }
