@@ -39,6 +39,7 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::world::origin::Extent;
 
 const CUT_PLAN: &str =
     "no seed failed, but that shows nothing: --plan has only the first part of a test that ended early";
@@ -68,7 +69,6 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
 
     let store = Store::new(&args.output.store.path);
     let plan = args.job.plan.as_deref().map(without_links);
-    let has_cut_plan = search.has_cut_plan();
     let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
     findings.gaps = search.gaps(&line.flags, line);
@@ -79,9 +79,10 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let (mut workload, mut is_virtual) = (args.job.load.workload.0, false);
     let conclusion = search.seeds(line, |note| print_line(args, note)).and_then(|(program, seeds)| {
         (workload, is_virtual) = (seeds.swarm.workload, program.is_virtual);
+        let extent = seeds.origin.extent;
         let output = Output::new(&search, line, &program, &store, &summary, &seeds)?;
         let mut conclusion = store.update_list_during(|| explore(&output, seeds, &mut findings))?;
-        if has_cut_plan && conclusion.verdict == Verdict::Valid {
+        if extent == Extent::Cut && conclusion.verdict == Verdict::Valid {
             return Err(io::Error::other(CUT_PLAN));
         }
         let has_other_time = search.last.as_ref().is_some_and(|last| !last.was_virtual() && is_virtual);

@@ -13,8 +13,8 @@ use super::lines;
 use super::print::screen;
 use super::summary::{Stage, SummaryFile};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::origin::Origin;
 use crate::cli::job::program::Program;
+use crate::cli::job::recorded::RecordedTest;
 use crate::cli::job::search::{Search, command_for};
 use crate::cli::job::search_args::ExploreArgs;
 use crate::cli::print::screen::Screen;
@@ -59,7 +59,7 @@ pub(super) struct Output<'a> {
     summary: &'a SummaryFile<'a>,
     pub(super) search: &'a Search,
     /// The failure of `--last`.
-    pub(super) last: Option<&'a Origin>,
+    pub(super) last: Option<&'a RecordedTest>,
     /// Whether its test has failed in another way, as after a typo. Its reports then do not replace that failure.
     has_other_failure: AtomicBool,
     pub(super) progress: ProgressBar,

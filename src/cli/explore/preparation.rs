@@ -42,7 +42,7 @@ fn shorten(
     seeds: &mut Seeds,
 ) -> Option<String> {
     let settings = seeds.swarm.fixed.clone();
-    let long = Plan { workload: seeds.swarm.workload, settings, operations: seeds.operations.clone() };
+    let long = Plan::new(seeds.swarm.workload, settings, seeds.operations.clone());
     let short = short_failure(runner, &long, finding, shrink / 2)?;
     let [before, after] = [&long, &short].map(|plan| plan.operations.as_ref().map_or(0, Vec::len));
     seeds.set_plan(short);

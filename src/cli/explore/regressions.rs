@@ -17,7 +17,7 @@ use crate::workbench::explore::search::{
     EndedSeed, Findings, Observer as _, Runner, Seeds, fits, is_within_rules, run_saved, with_long_faults,
 };
 use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload;
 use crate::workbench::world::plan::Plan;
 
@@ -63,12 +63,16 @@ pub(super) fn run(
         plan.settings.search.separation = seeds.swarm.fixed.search.separation;
         plan.settings.search.requires_write |= seeds.swarm.fixed.search.requires_write;
         plan.settings.logging = args.job.logging.messages();
-        let Some(run) = run_saved(runner, plan)? else { break };
+        let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
         findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
         findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
-        findings.gaps.extend(output.program.gap_of_saved(&file));
+        findings.gaps.extend(
+            Gaps::of_plan(&plan, || output.program.has_race_detector())
+                .into_iter()
+                .filter(|gap| *gap == Gap::NoRaceDetector),
+        );
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));

@@ -53,12 +53,8 @@ impl Test {
         }
 
         let job = Job::new(flags.clone(), line)?;
-        let mut gaps = Gaps::of_settings(&job.plan.settings, job.plan.operations.as_deref());
-        if job.plan.operations.as_ref().is_some_and(Vec::is_empty)
-            && !job.plan.settings.search.requires_progress
-        {
-            gaps.add(Gap::EmptyPlan);
-        }
+        // Each test finds out whether its program has a race detector.
+        let mut gaps = Gaps::of_plan(&job.plan, || None);
         gaps.extend(skipped);
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;

@@ -5,23 +5,28 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags, values_of};
-use super::origin::{self, Origin};
+use super::plans::read_plan;
+use super::recorded::{self, RecordedTest};
 use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
+use crate::workbench::report::origin::of_outcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::gap::Gap;
+use crate::workbench::world::origin::Extent;
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
     let (report, task) = newest_report(&args.output.store.path, line)?;
-    let origin = Origin::new(Outcome::read(&report)?, &report);
-    let mut recorded = origin.flags(line).map_err(with_path(&report))?;
+    let earlier = RecordedTest::new(Outcome::read(&report)?, &report);
+    let mut recorded = earlier.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
-    let needs_flags =
-        origin.outcome.failure.is_some() || origin.outcome.is_shortened || !report.join("plan.json").exists();
+    let needs_flags = earlier.outcome.failure.is_some()
+        || earlier.outcome.is_shortened
+        || !report.join("plan.json").exists();
     if needs_flags {
         recorded = without_cut_plan(recorded, line)?;
     }
@@ -33,7 +38,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     };
 
     // With the other kind of time, the test can pass although the node has the bug.
-    let was_virtual = origin.subject.is_virtual;
+    let was_virtual = earlier.subject.is_virtual;
     if args.job.sim && !was_virtual {
         print_note(&"the last failure was in real time, and may not occur in virtual time");
     }
@@ -45,10 +50,12 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         exercise.omissions = given.only(&["--seed"]);
     }
-    origin::check(None, Some(&origin), &job.program, line)?;
+    recorded::check(None, Some(&earlier), &job.program, line)?;
     job.check()?;
-    if let Some(gap) = job.program.gap_of_report(&origin.outcome) {
-        line.add_gap(gap);
+    // The whole test has no plan that would carry this.
+    job.plan.origin.was_data_race |= of_outcome(&earlier.outcome, &job.plan).was_data_race;
+    if job.gaps(line).contains(&Gap::NoRaceDetector) {
+        line.add_gap(Gap::NoRaceDetector);
     }
 
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
@@ -76,11 +83,11 @@ fn newest_report(store: &Path, line: &CommandLine<'_>) -> io::Result<(PathBuf, F
 }
 
 /// Returns the report of the last failure, if a search can reduce its test.
-pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result<(PathBuf, Origin)> {
+pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result<(PathBuf, RecordedTest)> {
     let (report, _) = newest_report(store, line)?;
-    let origin = Origin::new(Outcome::read(&report)?, &report);
-    let obstacle = match origin.outcome.verdict {
-        Status::Invalid if report.join("plan.json").exists() => return Ok((report, origin)),
+    let earlier = RecordedTest::new(Outcome::read(&report)?, &report);
+    let obstacle = match earlier.outcome.verdict {
+        Status::Invalid if report.join("plan.json").exists() => return Ok((report, earlier)),
         Status::Invalid => "has too many operations for a plan",
         Status::Valid => "is valid, and has failed only its task",
         _ => "is unknown",
@@ -93,7 +100,8 @@ pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result
 
 /// Refuses another program in place of a submission's, which usually has the same name.
 fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
-    if let Some(name) = origin::other_submission(store).filter(|_| values_of("--bin", &line.typed).is_empty())
+    if let Some(name) =
+        recorded::other_submission(store).filter(|_| values_of("--bin", &line.typed).is_empty())
     {
         return Err(invalid(format!(
             "--bin is missing: this is the store of the submission {name}; pass --bin in the folder of the \
@@ -109,9 +117,10 @@ fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flag
     const REPORTS_MAX: usize = 100;
 
     for _ in 0..REPORTS_MAX {
-        let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
-        let Some(cut) = origin
-            .filter(|origin| (origin.is_cut() || origin.is_shortened()) && !origin.outcome.flags.is_empty())
+        let Some(path) = flags.value("--plan").map(Path::new) else { break };
+        let is_partial =
+            read_plan(path, line.own.workloads).is_ok_and(|plan| plan.origin.extent != Extent::Whole);
+        let Some(cut) = RecordedTest::read(path).filter(|test| is_partial && !test.outcome.flags.is_empty())
         else {
             break;
         };

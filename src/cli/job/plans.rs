@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
-use serde::Deserialize;
-use serde::de::IgnoredAny;
-
 use crate::cli::input::{is_json, read_text};
 use crate::cli::print::terminal::invalid;
+use crate::workbench::report::origin::{DATA_RACE, of_outcome};
+use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
+use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::Plan;
 
 /// The plan of a report has up to a million operations.
@@ -58,15 +58,23 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Whether the plan of a report lists an operation. The workload of the plan need not be known.
-pub(super) fn has_operations(report: &Path) -> bool {
-    #[derive(Deserialize)]
-    struct Operations {
-        operations: Vec<IgnoredAny>,
+/// Returns the outcome and the folder of a plan's report, if it is part of a complete one.
+pub(super) fn report_of(plan: &Path) -> Option<(Outcome, PathBuf)> {
+    let file = plan_file(plan);
+    if !file.ends_with("plan.json") {
+        return None;
     }
+    let folder = file.parent()?;
+    let outcome = Outcome::read(folder).ok()?;
+    (!outcome.program.is_empty()).then(|| (outcome, folder.to_owned()))
+}
 
-    let text = read_text(&plan_file(report), PLAN_MEBIBYTES_MAX).unwrap_or_default();
-    serde_json::from_str::<Operations>(&text).is_ok_and(|plan| !plan.operations.is_empty())
+/// Returns the origin of a plan whose file has none. Up to format 4, only its report and its name show the origin.
+fn released_origin(plan: &Plan, path: &Path) -> Origin {
+    let mut origin =
+        report_of(path).map_or_else(|| plan.origin.clone(), |(outcome, _)| of_outcome(&outcome, plan));
+    origin.was_data_race |= path.file_name().is_some_and(|name| name.to_string_lossy().contains(DATA_RACE));
+    origin
 }
 
 /// Reads the plan of `--plan`.
@@ -78,7 +86,10 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
         )));
     }
 
-    let path = &plan_file(path);
-    let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
-    Plan::of_workloads(workloads, &text).map_err(|error| invalid(format!("{}: {error}", path.display())))
+    let file = &plan_file(path);
+    let text = read_text(file, PLAN_MEBIBYTES_MAX).map_err(with_path(file))?;
+    let mut plan = Plan::of_workloads(workloads, &text)
+        .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
+    plan.origin = released_origin(&plan, path);
+    Ok(plan)
 }

@@ -1,7 +1,7 @@
 //! The nodes that a job tests.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{env, fs, io};
 
@@ -18,7 +18,6 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
 use crate::workbench::report::outcome;
 use crate::workbench::traced;
-use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::answer_within;
 use crate::workbench::world::plan::Plan;
@@ -164,20 +163,6 @@ impl<'a> Program<'a> {
         let file = fs::read(self.bin.as_ref()?).ok()?;
         let is_go = memmem::find_iter(&file, GO).any(|start| file.get(start + GO.len()) == Some(&8));
         is_go.then(|| memmem::find(&file, b"WARNING: DATA RACE").is_some())
-    }
-
-    /// Returns the gap of a repeated data race that this program cannot report.
-    pub(super) fn gap_of_report(&self, report: &outcome::Outcome) -> Option<Gap> {
-        // A repetition that passed has no finding, only the gap.
-        let is_race = report.finding.as_ref().is_some_and(|finding| finding.contains("data-race"))
-            || report.gaps.contains(&Gap::NoRaceDetector);
-        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
-    }
-
-    /// Returns the gap of a saved data race that this program cannot report. A plan's name has its finding.
-    pub(in crate::cli) fn gap_of_saved(&self, plan: &Path) -> Option<Gap> {
-        let is_race = plan.file_name()?.to_string_lossy().contains("data-race");
-        (is_race && !self.has_race_detector()?).then_some(Gap::NoRaceDetector)
     }
 
     /// Returns what an outcome records of these nodes.

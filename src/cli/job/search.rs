@@ -9,10 +9,10 @@ use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
 use super::nodes::{check_fault_nodes, is_own_node};
 use super::options::{Concurrency, NO_PROJECT};
-use super::origin::Origin;
 use super::program::Program;
+use super::recorded::RecordedTest;
 use super::search_args::ExploreArgs;
-use super::{last, origin, plan_folder, slips, task};
+use super::{last, plan_folder, recorded, slips, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
@@ -26,7 +26,7 @@ use crate::workbench::explore::search::{
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
 use crate::workbench::traced;
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::properties;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::world::plan::Plan;
@@ -72,29 +72,22 @@ pub(in crate::cli) struct Search {
     /// The flags that replace or extend the rules of the task.
     pub(in crate::cli) changes: Flags,
     /// With `--last`: the failed test whose plan the options name.
-    pub(in crate::cli) last: Option<Origin>,
+    pub(in crate::cli) last: Option<RecordedTest>,
 }
 
 impl Search {
     pub(in crate::cli) fn resolve(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<Self> {
         slips::check(&args.job, line)?;
         if args.last {
-            let (report, origin) = last::invalid_report(&args.output.store.path, line)?;
+            let (report, earlier) = last::invalid_report(&args.output.store.path, line)?;
             let flags = line.flags.without(&["--last"]).with("--plan", report).with("--seeds", "1");
             let (args, _) = line.parse(flags.words())?;
-            return Ok(Self { args, task: None, changes: Flags::default(), last: Some(origin) });
+            return Ok(Self { args, task: None, changes: Flags::default(), last: Some(earlier) });
         }
         if let Some(plan) = &args.job.plan {
             plan_folder::note_skipped("--plan", plan, &plan_folder::unused_beside(plan), line);
         } else if let Some(folder) = &args.regressions {
             slips::check_regressions(folder, line)?;
-        }
-        if let Some(reason) =
-            args.job.plan.as_deref().and_then(Origin::read).and_then(|origin| origin.outcome.task_failure)
-        {
-            print_note(&format_args!(
-                "only `test --plan` checks the task that this plan has failed: {reason}"
-            ));
         }
         Self::with_task(args, &line.flags, line)
     }
@@ -128,11 +121,6 @@ impl Search {
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(in crate::cli) const fn is_built_in(&self, line: &CommandLine<'_>) -> bool {
         line.own.is_built_in(self.args.job.bin.is_some())
-    }
-
-    /// Whether `--plan` names the plan of a test that ended early.
-    pub(in crate::cli) fn has_cut_plan(&self) -> bool {
-        self.args.job.plan.as_deref().and_then(Origin::read).is_some_and(|origin| origin.is_cut())
     }
 
     /// Returns the flags that decide the tests. Of a program it has only the name, because its folder depends on the machine.
@@ -188,16 +176,20 @@ impl Search {
         plan.settings.faults.extend(drawn.short_stalls.then_some(Fault::Stall));
         let program = Program::new(&args.job, is_virtual, &plan, line)?;
         if let Some(last) = &self.last {
-            origin::check(None, Some(last), &program, line)?;
+            recorded::check(None, Some(last), &program, line)?;
             // In real time, requests overlap without a latency.
             if is_virtual && !last.was_virtual() && plan.settings.latency.mean == Duration::ZERO {
                 plan.settings.latency = Latency::LOCAL;
             }
         }
-        let origin = args.job.plan.as_deref().and_then(Origin::read);
-        let race_gap = origin.and_then(|origin| program.gap_of_report(&origin.outcome));
-        if let Some(gap) = race_gap.or_else(|| program.gap_of_saved(args.job.plan.as_deref()?)) {
-            line.add_gap(gap);
+        if args.job.plan.is_some() {
+            note_failed_task(&plan, "this plan");
+            for gap in Gaps::of_plan(&plan, || program.has_race_detector())
+                .into_iter()
+                .filter(|gap| *gap == Gap::NoRaceDetector)
+            {
+                line.add_gap(gap);
+            }
         }
         program.check()?;
         check_driver(&plan.settings, driver)?;
@@ -209,6 +201,7 @@ impl Search {
         let seeds = Seeds {
             swarm: Swarm { workload: plan.workload, fixed: plan.settings, drawn },
             operations: plan.operations,
+            origin: plan.origin,
             planned_seed,
             clients_per_node: load.concurrency.and_then(Concurrency::per_node),
             latency_spread: load.latency_dist,
@@ -250,7 +243,7 @@ impl Search {
                 load.fault.iter().map(|fault| fault.at + fault.lasts.unwrap_or_default() + TIME_AFTER_FAULTS);
             fixed.time_limit = ends.fold(shortest, Duration::max).min(Settings::TIME_MAX);
         }
-        Ok(Plan { workload: load.workload.0, settings: fixed, operations: None })
+        Ok(Plan::new(load.workload.0, fixed, None))
     }
 
     fn drawn(&self, driver: Driver, given: &Flags) -> Drawn {
@@ -276,6 +269,16 @@ impl Search {
             joins: driver == Driver::Traced,
             behaviour: Behaviour::UNKNOWN,
         }
+    }
+}
+
+/// Says that a search does not check the limits of a task, if the plan with this name has missed one.
+pub(in crate::cli) fn note_failed_task(plan: &Plan, name: &str) {
+    if let Some(task) = &plan.origin.failed_task {
+        print_note(&format_args!(
+            "only `test --plan` checks the task that {name} has failed: {}",
+            task.reason
+        ));
     }
 }
 

@@ -7,7 +7,7 @@ use super::command_line::CommandLine;
 use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
-use super::{last, origin, plan_folder, slips, task};
+use super::{last, plan_folder, recorded, slips, task};
 use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
@@ -34,7 +34,7 @@ impl<'a> Jobs<'a> {
         let job = |flags: Flags| {
             let job = Job::new(flags, line)?;
             if let Some(plan) = job.flags.value("--plan") {
-                origin::check(Some(Path::new(plan)), job.origin.as_ref(), &job.program, line)?;
+                recorded::check(Some(Path::new(plan)), job.earlier.as_ref(), &job.program, line)?;
             }
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
@@ -65,7 +65,7 @@ impl<'a> Jobs<'a> {
             return Ok(Self::Tests(vec![job(flags)?]));
         };
         plan_folder::note_skipped("--plan", path, &plan_folder::unused(path, &files), line);
-        origin::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
+        recorded::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;
             job.check().map_err(with_path(&file)).map(|()| (file, job))

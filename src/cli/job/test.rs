@@ -7,9 +7,9 @@ use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
 use super::options::describes_test;
-use super::origin::Origin;
 use super::plans;
 use super::program::Program;
+use super::recorded::{RecordedTest, flags_of_test};
 use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
@@ -45,7 +45,7 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) count: u64,
     pub(in crate::cli) task: Option<Exercise>,
     /// The report whose plan the job repeats.
-    pub(in crate::cli) origin: Option<Origin>,
+    pub(in crate::cli) earlier: Option<RecordedTest>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
 }
@@ -62,20 +62,25 @@ impl<'a> Job<'a> {
             }
         }
 
-        let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
+        let earlier = flags.value("--plan").and_then(|plan| RecordedTest::read(Path::new(plan)));
+        let planned = if flags.has("--plan") {
+            line.parse::<TestArgs>(flags.without(&["--task"]).words())?.0.job.read_plan(line.own.workloads)?
+        } else {
+            None
+        };
         // Without its task, the plan would pass although nothing has changed.
         let mut recorded = None;
-        if let Some(origin) = origin.as_ref().filter(|origin| origin.outcome.task_failure.is_some())
+        if let Some(task) = planned.as_ref().and_then(|plan| plan.origin.failed_task.as_ref())
             && flags.only(&TASK_FLAGS).is_empty()
         {
-            flags = flags.chain(&recorded.insert(origin.flags(line)?).only(&TASK_FLAGS));
+            flags = flags.chain(&recorded.insert(flags_of_test(&task.flags, line)?).only(&TASK_FLAGS));
         }
 
         let task = task::of(&flags)?;
         let expanded =
             task.as_ref().map_or_else(|| Ok(flags.clone()), |task| task::expand(task, &flags, line))?;
         let (args, _) = line.parse::<TestArgs>(expanded.words())?;
-        let mut plan = args.plan(line)?;
+        let mut plan = planned.map_or_else(|| args.plan(), Ok)?;
         let is_exercise = flags.has("--task") && args.job.plan.is_none();
         let seed = args.seed.or(is_exercise.then_some(FIRST_SEED));
         match (seed, &args.job.plan) {
@@ -98,7 +103,7 @@ impl<'a> Job<'a> {
         if is_exercise && program.driver() == Driver::Traced {
             overlap_handlers(&mut plan, &program);
         }
-        Ok(Self { program, plan, count, task, origin, flags })
+        Ok(Self { program, plan, count, task, earlier, flags })
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
@@ -119,24 +124,17 @@ impl<'a> Job<'a> {
         if !self.flags.has("--graded") {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
-        gaps.extend(self.flags.value("--plan").and_then(|plan| self.program.gap_of_saved(Path::new(plan))));
-        gaps.extend(self.origin.as_ref().and_then(|origin| self.program.gap_of_report(&origin.outcome)));
-        gaps.extend(Gaps::of_settings(&self.plan.settings, self.plan.operations.as_deref()));
+        gaps.extend(Gaps::of_plan(&self.plan, || self.program.has_race_detector()));
         gaps
     }
 
     /// Returns the gaps that the run of a passed test shows.
     pub(in crate::cli) fn gaps_of_run(&self, world: &World) -> Gaps {
         let mut gaps = Gaps::default();
-        if let Some(operations) = &self.plan.operations {
-            gaps.extend(purpose::gap_of_plan(world, operations.len()));
-        }
-        if self.origin.as_ref().is_some_and(Origin::is_shortened) {
-            gaps.add(Gap::ShortenedPlan);
-        }
+        gaps.extend(purpose::gap_of_run(world, &self.plan));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.flags.has("--graded") && !allows_idle_faults {
-            let is_from_search = world.settings().search.requires_progress;
+            let is_from_search = self.plan.origin.is_from_search();
             gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
         }
         gaps
@@ -154,9 +152,9 @@ impl<'a> Job<'a> {
             && workload::by_name(self.plan.workload.name()).is_some()
     }
 
-    /// Whether a search has written the plan.
-    pub(in crate::cli) fn is_from_search(&self) -> bool {
-        self.plan.settings.search.requires_progress || self.origin.as_ref().is_some_and(Origin::is_reduced)
+    /// Whether a search has chosen the settings, so that notes on them are of no use.
+    pub(in crate::cli) fn has_drawn_settings(&self) -> bool {
+        self.plan.origin.is_from_search() || self.earlier.as_ref().is_some_and(RecordedTest::is_reduced)
     }
 
     /// Returns the plan of each test.

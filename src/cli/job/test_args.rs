@@ -4,7 +4,6 @@ use std::io;
 
 use clap::Args;
 
-use super::command_line::CommandLine;
 use super::nodes::check_fault_nodes;
 use super::options::{JobArgs, OutputArgs, options_in_plan};
 use crate::args::whole_number;
@@ -105,17 +104,13 @@ Faults for --fault:
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 invalid arguments, 255 the test could not finish or a node crashed.";
 
 impl TestArgs {
-    /// Returns the plan of `--plan`, or a plan from the other options. The caller sets its seed.
-    pub(super) fn plan(&self, line: &CommandLine<'_>) -> io::Result<Plan> {
+    /// Returns the plan of a test without `--plan`. The caller sets its seed.
+    pub(super) fn plan(&self) -> io::Result<Plan> {
         let JobArgs { bin, sim, nodes, load, .. } = &self.job;
-        if let Some(plan) = self.job.read_plan(line.own.workloads)? {
-            return Ok(plan);
-        }
-
         let mut settings = self.job.settings(Driver::new(*sim, bin.is_some()))?;
         nodes.apply(&load.fault, &mut settings)?;
         settings.workers = load.concurrency.map_or(settings.nodes, |count| count.clients(settings.nodes));
         check_fault_nodes(&settings)?;
-        Ok(Plan { workload: load.workload.0, settings, operations: None })
+        Ok(Plan::new(load.workload.0, settings, None))
     }
 }

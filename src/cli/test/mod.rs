@@ -76,11 +76,11 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
             return Ok(status);
         }
         let mut gaps = job.gaps(runner.line);
-        // The conclusion names these two.
+        // The conclusion names the first two, and each test has printed the last ones.
         gaps.retain(|gap| match gap {
             Gap::ChangedTask(_) => false,
             Gap::OwnNode => runner.screen().is_none(),
-            _ => true,
+            _ => !gap.is_of_run(),
         });
         runner.show(&gaps.lines().collect())?;
         runner.show(&conclusion(job, exercise))?;

@@ -7,7 +7,6 @@ use std::{fs, io};
 use super::progress::Progress;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::origin::Origin;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
@@ -30,6 +29,7 @@ use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::verdict::{Results, certain};
 use crate::workbench::world::World;
+use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
 /// Time after a signal in which the check of a test has to end.
@@ -128,7 +128,7 @@ impl<'a> Runner<'a> {
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let recorded = report::write_recordings(&world, &folder);
         let give_up = || Some(format!("before the verdict: the recordings are in {}", folder.display()));
-        let check = || progress.check(&world, || judge(job, &world));
+        let check = || progress.check(&world, || Results::of_plan(&world, plan));
         let mut results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, check);
         drop(progress);
 
@@ -165,7 +165,7 @@ impl<'a> Runner<'a> {
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
         outcome.is_repetition = self.args.last;
-        outcome.is_shortened |= job.origin.as_ref().is_some_and(Origin::is_shortened);
+        outcome.is_shortened |= plan.origin.extent == Extent::Shortened;
         if let Some(exercise) = job.task.as_ref().filter(|_| outcome.verdict == Status::Valid) {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
@@ -176,7 +176,7 @@ impl<'a> Runner<'a> {
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
             }
-            if job.is_from_search() {
+            if job.has_drawn_settings() {
                 outcome.lines.hide_choices_of_plan(&results);
             }
         } else {
@@ -217,10 +217,10 @@ impl<'a> Runner<'a> {
             return Ok(NO_VERDICT);
         }
         late_signal?;
-        if let Some(origin) = job.origin.as_ref().filter(|_| self.args.last && outcome.is_passed()) {
-            if origin.is_reduced() {
+        if let Some(earlier) = job.earlier.as_ref().filter(|_| self.args.last && outcome.is_passed()) {
+            if earlier.is_reduced() {
                 print_note(&"only the reduced test has passed: search again for other failures");
-            } else if origin.has_repeated_a_plan() {
+            } else if earlier.has_repeated_a_plan() {
                 print_note(&"only one plan has passed: search again for other failures");
             }
         }
@@ -385,17 +385,4 @@ fn run_nodes(
     #[cfg(target_os = "linux")]
     crate::workbench::driver::sparse::make_sparse(&data);
     ending
-}
-
-fn judge(job: &Job<'_>, world: &World) -> Results {
-    let origin = job.origin.as_ref();
-    if origin.is_some_and(Origin::is_cut) {
-        let mut results = Results::of(world);
-        results.add_cut_plan();
-        return results;
-    }
-
-    // The repetition of an unknown test is no regression test, so it keeps its verdict.
-    let is_regression_test = !origin.is_some_and(Origin::is_unknown);
-    Results::of_command(world, job.plan.operations.as_ref().map(Vec::len).filter(|_| is_regression_test))
 }

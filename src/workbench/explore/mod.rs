@@ -149,7 +149,7 @@ pub fn try_seed(swarm: &Swarm, seed: u64, run: impl Fn(&mut World)) -> Tried {
 
 /// Runs the test of these settings.
 pub fn try_settings(workload: &'static dyn Workload, settings: Settings, run: impl Fn(&mut World)) -> Tried {
-    let (world, results) = run_plan(Plan { workload, settings, operations: None }, run);
+    let (world, results) = run_plan(Plan::new(workload, settings, None), run);
     Tried::of(&world, &results)
 }
 
@@ -208,7 +208,7 @@ pub fn signature(results: &Results) -> Option<String> {
 /// The runs differ if nodes read the real time, or if they depend on the random order of a `HashMap`.
 pub fn difference(swarm: &Swarm, seed: u64, run: impl Fn(&mut World)) -> Option<String> {
     let settings = Settings { journal_size: Settings::default().journal_size, ..swarm.settings(seed) };
-    let plan = Plan { workload: swarm.workload, settings, operations: None };
+    let plan = Plan::new(swarm.workload, settings, None);
     let [first, second] = [plan.clone(), plan].map(|plan| run_plan(plan, &run).0);
     first_difference(&first, &second)
 }

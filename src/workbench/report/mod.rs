@@ -8,6 +8,8 @@ mod finished;
 mod header;
 pub(super) mod html;
 pub mod junit;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod origin;
 pub(crate) mod outcome;
 mod over_time;
 mod page;

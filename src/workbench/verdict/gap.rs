@@ -9,16 +9,14 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{Workload, lin_kv};
-use crate::workbench::world::plan::PlannedOperation;
+use crate::workbench::world::origin::Extent;
+use crate::workbench::world::plan::Plan;
 
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
 /// The first words of [`Gap::WrongRefusal`], which identify it in a file.
 const WRONG_REFUSAL: &str = "wrong refusal: ";
-
-/// Maximum operations of a short plan.
-pub(super) const SHORT_PLAN_MAX: usize = 20;
 
 /// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -163,16 +161,32 @@ impl From<Gap> for String {
 pub(crate) struct Gaps(Vec<Gap>);
 
 impl Gaps {
-    /// Returns the gaps that the settings of a test show.
-    pub(crate) fn of_settings(settings: &Settings, planned: Option<&[PlannedOperation]>) -> Self {
+    /// Returns the gaps that each test of a plan has. `has_race_detector` returns `None` for a program that cannot have one.
+    pub(crate) fn of_plan(plan: &Plan, has_race_detector: impl FnOnce() -> Option<bool>) -> Self {
         let mut gaps = Self::default();
-        if settings.has_idle_clients(planned.is_some()) {
+        if plan.origin.was_data_race && has_race_detector() == Some(false) {
+            gaps.add(Gap::NoRaceDetector);
+        }
+        gaps.extend(Self::of_settings(plan));
+        // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.
+        if plan.operations.as_ref().is_some_and(Vec::is_empty) && !plan.origin.is_from_search() {
+            gaps.add(Gap::EmptyPlan);
+        }
+        if plan.origin.extent == Extent::Shortened {
+            gaps.add(Gap::ShortenedPlan);
+        }
+        gaps
+    }
+
+    /// Returns the gaps that the settings of a test show.
+    pub(crate) fn of_settings(plan: &Plan) -> Self {
+        let settings = &plan.settings;
+        let mut gaps = Self::default();
+        if settings.has_idle_clients(plan.operations.is_some()) {
             gaps.add(Gap::NoOperation);
         }
         // A reduction removes the clients that a failure does not need.
-        let may_be_reduced = planned
-            .is_some_and(|planned| planned.len() <= SHORT_PLAN_MAX || settings.search.requires_progress);
-        if !may_be_reduced && settings.workers < settings.nodes {
+        if !plan.may_be_reduced() && settings.workers < settings.nodes {
             gaps.add(Gap::FewClients);
         }
         if settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit) {

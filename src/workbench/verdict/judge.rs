@@ -75,15 +75,6 @@ impl Results {
         }
     }
 
-    /// Keeps a test from being valid, because its plan is only the first part of a test.
-    #[cfg(all(unix, feature = "cli"))]
-    pub(crate) fn add_cut_plan(&mut self) {
-        if self.verdict != Verdict::Invalid && self.failure.is_none() {
-            self.reasons.insert(0, Reason::CutPlan);
-            self.verdict = Verdict::Unknown;
-        }
-    }
-
     /// Returns how late an error on stderr can be the cause of the first reason, if it can be at all.
     fn deadlines(&self, world: &World) -> Option<Deadlines> {
         let history = world.history();

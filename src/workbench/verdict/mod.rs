@@ -54,6 +54,8 @@ use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
 use crate::workbench::workload::{CompletedTest, FINAL_ATTEMPTS, Finding, Workload, reads_after_probes};
+use crate::workbench::world::origin::Extent;
+use crate::workbench::world::plan::Plan;
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -451,13 +453,19 @@ impl Results {
         Self::new(world, Judgement::of_world(world), Purpose::Find)
     }
 
-    /// Checks a test of `messenger test`, which can be idle or a regression test.
-    ///
-    /// `planned_operations` is the number of operations of its plan, if it repeats a test that had a verdict.
-    pub(crate) fn of_command(world: &World, planned_operations: Option<usize>) -> Self {
+    /// Checks the test of a plan, which can be idle, a regression test, or only the first part of a test.
+    pub(crate) fn of_plan(world: &World, plan: &Plan) -> Self {
         let judgement = Judgement::of_world(world);
-        let purpose = purpose::of_command(world, planned_operations, judgement.verdict);
-        Self::new(world, judgement, purpose)
+        let purpose = purpose::of_plan(world, plan, judgement.verdict);
+        let mut results = Self::new(world, judgement, purpose);
+        if plan.origin.extent == Extent::Cut
+            && results.verdict != Verdict::Invalid
+            && results.failure.is_none()
+        {
+            results.reasons.insert(0, Reason::CutPlan);
+            results.verdict = Verdict::Unknown;
+        }
+        results
     }
 
     /// The results of a recorded history. `judgement` is the result of checking it.

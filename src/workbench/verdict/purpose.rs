@@ -2,16 +2,19 @@
 
 #[cfg(all(unix, feature = "cli"))]
 use super::gap::Gap;
-use super::gap::SHORT_PLAN_MAX;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::{ErrorKind, Invocation};
 use crate::workbench::world::World;
+use crate::workbench::world::origin::Extent;
+use crate::workbench::world::plan::Plan;
 
-/// `planned_operations` is the number of operations of the test's plan, if it repeats one. `checked` is the checker's verdict.
-pub(super) fn of_command(world: &World, planned_operations: Option<usize>, checked: Verdict) -> Purpose {
-    if planned_operations.is_some_and(|operations| is_regression_test(world, operations, checked)) {
+/// `checked` is the checker's verdict.
+pub(super) fn of_plan(world: &World, plan: &Plan, checked: Verdict) -> Purpose {
+    if plan.origin.extent == Extent::Cut {
+        Purpose::Find
+    } else if is_regression_test(world, plan, checked) {
         Purpose::Regression
     } else if is_idle(world) {
         Purpose::Idle
@@ -20,23 +23,24 @@ pub(super) fn of_command(world: &World, planned_operations: Option<usize>, check
     }
 }
 
-fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> bool {
-    // A reduction that reached its time limit leaves a longer plan. It has enough results for its checker.
-    let is_partly_reduced = world.settings().search.requires_progress && checked == Verdict::Valid;
-    let is_short = operations <= SHORT_PLAN_MAX || is_partly_reduced;
-    let is_served = operations == 0 || world.history().iter().any(has_result);
+fn is_regression_test(world: &World, plan: &Plan, checked: Verdict) -> bool {
+    // The repetition of an unknown test keeps its verdict.
+    let (Some(operations), false) = (&plan.operations, plan.origin.was_unknown) else { return false };
+    // A long plan has enough results for its checker.
+    let is_short = plan.is_short() || (plan.may_be_reduced() && checked == Verdict::Valid);
+    let is_served = operations.is_empty() || world.history().iter().any(has_result);
     is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
 }
 
 /// Returns why a valid test of a short or saved plan does not show that its failure is mended.
 #[cfg(all(unix, feature = "cli"))]
-pub(crate) fn gap_of_plan(world: &World, planned_operations: usize) -> Option<Gap> {
-    let is_short = planned_operations <= SHORT_PLAN_MAX;
+pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
+    let planned_operations = plan.operations.as_ref()?.len();
+    let (is_short, is_from_search) = (plan.is_short(), plan.origin.is_from_search());
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
-    let is_from_search = world.settings().search.requires_progress;
-    // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.
+    // The plan itself has a gap for this, which says more.
     if planned_operations == 0 && !is_from_search {
-        return Some(Gap::EmptyPlan);
+        return None;
     }
     if is_short && started().count() < planned_operations {
         return Some(Gap::UnstartedOperation);

@@ -5,6 +5,7 @@
 
 mod clients;
 mod early_end;
+pub(crate) mod origin;
 #[doc(hidden)]
 pub mod plan;
 pub(crate) mod waits;
@@ -16,7 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) use self::clients::is_served;
 use self::clients::{Clients, Cluster};
-use self::plan::{Plan, PlannedOperation};
+use self::origin::Origin;
+use self::plan::{Plan, PlannedOperation, writer_of_file};
 use self::waits::Waits;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
@@ -68,7 +70,7 @@ impl World {
     /// # Errors
     /// [Invalid settings](Settings::check).
     pub fn new(workload: &'static dyn Workload, settings: Settings) -> Result<Self, InvalidSetting> {
-        Self::of_plan(Plan { workload, settings, operations: None })
+        Self::of_plan(Plan::new(workload, settings, None))
     }
 
     /// Creates the world of a planned test.
@@ -76,7 +78,7 @@ impl World {
     /// # Errors
     /// See [`new`](Self::new).
     pub fn of_plan(plan: Plan) -> Result<Self, InvalidSetting> {
-        let Plan { workload, settings, operations } = plan;
+        let Plan { workload, settings, operations, .. } = plan;
         settings.check()?;
 
         let mut cluster = Cluster::new(&settings);
@@ -516,7 +518,9 @@ impl Plan {
         // Released versions can read a plan without these fields.
         settings.search.requires_write &= world.depends_on_last_writes();
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
-        Self { workload: world.workload(), settings, operations: None }
+        let origin =
+            Origin { writer: writer_of_file(settings.search.requires_progress), ..Origin::default() };
+        Self { workload: world.workload(), settings, operations: None, origin }
     }
 }
 

@@ -28,6 +28,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use thiserror::Error;
 
+use super::origin::{Origin, Writer};
 use crate::json::parser::Parser;
 use crate::json::write::{WriteJson as _, write_field};
 use crate::time::Duration;
@@ -42,6 +43,9 @@ use crate::workbench::history::data::Data;
 use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::workload::{self, Workload};
 
+/// Maximum operations of a short plan.
+const SHORT_PLAN_MAX: usize = 20;
+
 /// See the [module](self).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -52,6 +56,7 @@ pub struct Plan {
     pub settings: Settings,
     /// The operations; `None` if they are generated.
     pub operations: Option<Vec<PlannedOperation>>,
+    pub(crate) origin: Origin,
 }
 
 /// An operation with its time.
@@ -84,6 +89,24 @@ fn invalid_plan(reason: String) -> PlanError {
 }
 
 impl Plan {
+    pub(crate) fn new(
+        workload: &'static dyn Workload,
+        settings: Settings,
+        operations: Option<Vec<PlannedOperation>>,
+    ) -> Self {
+        Self { workload, settings, operations, origin: Origin::default() }
+    }
+
+    /// Whether the plan lists too few operations for each kind to succeed.
+    pub(crate) fn is_short(&self) -> bool {
+        self.operations.as_ref().is_some_and(|operations| operations.len() <= SHORT_PLAN_MAX)
+    }
+
+    /// Whether a reduction can have made the plan. One that reaches its time limit leaves a long plan.
+    pub(crate) fn may_be_reduced(&self) -> bool {
+        self.is_short() || (self.operations.is_some() && self.origin.is_from_search())
+    }
+
     /// Writes the plan as JSON.
     ///
     /// # Errors
@@ -228,6 +251,7 @@ impl Plan {
             .check_workload(workload.name())
             .map_err(|error| invalid_plan(format!("require: {error}")))?;
         let rows = file.operations.take();
+        let origin = Origin { writer: writer_of_file(file.requires_progress), ..Origin::default() };
 
         let settings = file.settings()?;
         settings.check().map_err(|error| invalid_plan(error.to_string()))?;
@@ -236,8 +260,13 @@ impl Plan {
             Some(rows) => Some(parse_operations(rows, workload, settings.workers)?),
             None => None,
         };
-        Ok(Self { workload, settings, operations })
+        Ok(Self { workload, settings, operations, origin })
     }
+}
+
+/// In each version of the format, the field `requires_progress` marks the plan of a search.
+pub(super) const fn writer_of_file(requires_progress: bool) -> Writer {
+    if requires_progress { Writer::Search } else { Writer::Other }
 }
 
 /// Rejects a plan of an unknown version, whose other members may have other meanings.

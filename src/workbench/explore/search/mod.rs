@@ -221,6 +221,7 @@ impl<'a, O: Observer> Search<'a, O> {
             run = recovered;
         }
         self.state().findings.shared_starts += u64::from(is_shared);
+        self.state().findings.gaps.extend(Gaps::of_settings(&plan));
         self.record(&run, difference);
     }
 
@@ -276,7 +277,6 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
-        state.findings.gaps.extend(Gaps::of_settings(&tried.settings, self.seeds.operations.as_deref()));
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());

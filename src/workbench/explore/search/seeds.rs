@@ -7,6 +7,7 @@ use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::deck::Behaviour;
 use crate::workbench::explore::{Drawn, Swarm};
+use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 
 pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
@@ -31,6 +32,8 @@ pub(crate) struct Seeds {
     pub(crate) swarm: Swarm,
     /// The operations of all seeds. If this is `None`, each seed draws its own.
     pub(crate) operations: Option<Vec<PlannedOperation>>,
+    /// The origin of the plan that the user has given.
+    pub(crate) origin: Origin,
     /// The seed of the plan that the user has given.
     pub(crate) planned_seed: Option<u64>,
     /// Replaces the number of clients, also if the number of nodes is drawn.
@@ -46,7 +49,12 @@ impl Seeds {
         if self.planned_seed != Some(seed) {
             settings.search.start_seed = start_seed;
         }
-        Plan { workload: self.swarm.workload, settings, operations: self.operations.clone() }
+        Plan {
+            workload: self.swarm.workload,
+            settings,
+            operations: self.operations.clone(),
+            origin: self.origin.clone(),
+        }
     }
 
     /// Replaces the plan that the user has given.

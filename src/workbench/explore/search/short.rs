@@ -65,5 +65,5 @@ fn short_test(long: &Plan, number: u64, size: u32, operations: u32) -> Plan {
     }
     let seconds = settings.time_limit.max(Duration::from_millis(1)).as_secs_f64();
     settings.rate = Some(f64::from(size) / seconds);
-    Plan { workload: long.workload, settings, operations: None }
+    Plan::new(long.workload, settings, None)
 }

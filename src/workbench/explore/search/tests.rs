@@ -17,6 +17,7 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::workload::g_set::GSet;
 use crate::workbench::world::World;
+use crate::workbench::world::origin::Origin;
 
 const AT_ONCE: Span = Span::ZERO;
 const SLOWLY: Span = Span::from_secs(60);
@@ -77,7 +78,14 @@ fn seeds(faults: &[Fault]) -> Seeds {
         ..Settings::default()
     };
     let swarm = Swarm { workload: &GSet, fixed, drawn: NOTHING_DRAWN };
-    Seeds { swarm, operations: None, planned_seed: None, clients_per_node: None, latency_spread: None }
+    Seeds {
+        swarm,
+        operations: None,
+        origin: Origin::default(),
+        planned_seed: None,
+        clients_per_node: None,
+        latency_spread: None,
+    }
 }
 
 /// Records the seeds that end and those that get a report.

@@ -59,7 +59,7 @@ impl Waits {
         settings.workers = CLIENTS.next_multiple_of(settings.nodes);
         let operations = writes(swarm.workload, &settings);
         let run = |settings: Settings, is_done: &dyn Fn(&World) -> bool| {
-            let plan = Plan { workload: swarm.workload, settings, operations: Some(operations.clone()) };
+            let plan = Plan::new(swarm.workload, settings, Some(operations.clone()));
             let mut world = World::of_plan(plan).map_err(io::Error::other)?;
             runner.run_until(&mut world, is_done).map(|()| world)
         };

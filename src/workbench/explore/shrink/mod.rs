@@ -377,7 +377,7 @@ mod tests {
         let planned_faults = faults.into_iter().map(|fault| fault.parse().unwrap()).collect();
         let time_limit = Duration::from_secs(24);
         let settings = Settings { nodes: 3, planned_faults, time_limit, ..Settings::default() };
-        Plan { workload: &Echo, settings, operations: Some(Vec::new()) }
+        Plan::new(&Echo, settings, Some(Vec::new()))
     }
 
     fn actions(plan: &Plan) -> Vec<String> {

@@ -7,15 +7,14 @@ use std::{env, io};
 use super::command_line::CommandLine;
 use super::flags::Flags;
 use super::options::{NO_PROJECT, describes_test};
-use super::plans::{has_operations, plan_file};
+use super::plans::report_of;
 use super::program::Program;
 use super::test_args::TestArgs;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::SUBMISSIONS;
-use crate::workbench::report::outcome::{Outcome, Status, Subject};
+use crate::workbench::report::outcome::{Outcome, Subject};
 use crate::workbench::report::runs::GRADES_PAGE;
-use crate::workbench::verdict::lead::CUT_PLAN;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 ///
@@ -23,21 +22,21 @@ use crate::workbench::verdict::lead::CUT_PLAN;
 /// chosen the report.
 pub(super) fn check(
     plan: Option<&Path>,
-    origin: Option<&Origin>,
+    earlier: Option<&RecordedTest>,
     program: &Program<'_>,
     line: &CommandLine<'_>,
 ) -> io::Result<()> {
     let is_last = plan.is_none();
     let is_selected = program.bin.is_some() || program.own.is_chosen();
     let is_default = !is_selected && program.is_built_in();
-    let Some(origin) = origin else {
+    let Some(earlier) = earlier else {
         if is_default {
             print_note(&"no report beside the plan names its program: use --bin to test yours");
         }
         return Ok(());
     };
 
-    let Subject { name: nodes, is_built_in, is_virtual: was_virtual } = &origin.subject;
+    let Subject { name: nodes, is_built_in, is_virtual: was_virtual } = &earlier.subject;
     if is_default && !is_built_in {
         let test = match plan {
             Some(plan) => Flags::default().with("--plan", plan),
@@ -45,11 +44,11 @@ pub(super) fn check(
         };
         return Err(invalid(format!(
             "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-            origin.command(&test.to_string(), line)
+            earlier.command(&test.to_string(), line)
         )));
     }
 
-    if let Some(name) = &origin.submission {
+    if let Some(name) = &earlier.submission {
         print_note(&format_args!(
             "this is a test of the submission {name}, but the nodes do not run in its folder: check that {} is its program",
             program.name()
@@ -69,47 +68,24 @@ pub(super) fn check(
     Ok(())
 }
 
-/// The test that has written a plan.
-pub(in crate::cli) struct Origin {
+/// The program and the flags of a test, as its report records them.
+pub(in crate::cli) struct RecordedTest {
     pub(super) outcome: Outcome,
     pub(super) subject: Subject,
-    /// Whether a reduction has left operations in the plan.
-    is_small_test: bool,
     /// See [`other_submission`].
     submission: Option<String>,
 }
 
-impl Origin {
+impl RecordedTest {
     /// `outcome` is that of the report in `folder`.
     pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
         let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
-        let is_small_test = outcome.reduced && has_operations(folder);
-        Self { outcome, subject, is_small_test, submission: other_submission(folder) }
+        Self { outcome, subject, submission: other_submission(folder) }
     }
 
     /// Returns `None` if the plan is not part of a complete report.
     pub(super) fn read(plan: &Path) -> Option<Self> {
-        let plan = plan_file(plan);
-        let folder = plan.parent().filter(|_| plan.ends_with("plan.json"))?;
-        Outcome::read(folder)
-            .ok()
-            .filter(|outcome| !outcome.program.is_empty())
-            .map(|outcome| Self::new(outcome, folder))
-    }
-
-    pub(in crate::cli) fn is_unknown(&self) -> bool {
-        self.outcome.verdict == Status::Unknown
-    }
-
-    /// Whether the plan lacks the rest of its test. A reduced test with operations is whole, although it ends at its crash.
-    pub(in crate::cli) fn is_cut(&self) -> bool {
-        let Outcome { failure, finding, verdict, .. } = &self.outcome;
-        let has_ended_early = failure.is_some() || *verdict == Status::Incomplete;
-        (has_ended_early && !self.is_small_test) || finding.as_deref() == Some(CUT_PLAN)
-    }
-
-    pub(in crate::cli) const fn is_shortened(&self) -> bool {
-        self.outcome.is_shortened
+        report_of(plan).map(|(outcome, folder)| Self::new(outcome, &folder))
     }
 
     pub(in crate::cli) const fn is_reduced(&self) -> bool {
@@ -129,9 +105,9 @@ impl Origin {
         self.outcome.finding.as_deref()
     }
 
-    /// Returns the recorded flags that describe the test. They never select a program.
+    /// See [`flags_of_test`].
     pub(super) fn flags(&self, line: &CommandLine<'_>) -> io::Result<Flags> {
-        Ok(line.parse::<TestArgs>(&self.outcome.flags)?.1.filter(describes_test))
+        flags_of_test(&self.outcome.flags, line)
     }
 
     /// Returns the command that runs a test with the program. Each word of the file is quoted again, so a shell runs no
@@ -153,6 +129,11 @@ impl Origin {
         }
         format!("{} {subcommand} {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
+}
+
+/// Returns the flags among recorded words that describe a test. They never select a program.
+pub(super) fn flags_of_test(words: &[String], line: &CommandLine<'_>) -> io::Result<Flags> {
+    Ok(line.parse::<TestArgs>(words)?.1.filter(describes_test))
 }
 
 /// Returns the name of the graded submission whose store has this path.

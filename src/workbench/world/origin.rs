@@ -1,0 +1,56 @@
+//! The facts about the test that wrote a plan, as far as they change the verdict or the gaps of that plan.
+
+use serde::{Deserialize, Serialize};
+
+/// Where a plan comes from. The default is a whole test, or a plan that a user has written.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Origin {
+    /// The settings in a file show its writer, so the plans of a search need no newer format for it.
+    #[serde(skip)]
+    pub(crate) writer: Writer,
+    pub(crate) extent: Extent,
+    /// Whether the verdict was unknown. The plan is then judged as strictly as any test, even if it is short.
+    #[serde(rename = "unknown", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_unknown: bool,
+    /// Whether the failure was a data race, which only some builds report.
+    #[serde(rename = "data_race", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_data_race: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failed_task: Option<FailedTask>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Writer {
+    /// A user, a test, or a search without a check of the recovery.
+    #[default]
+    Other,
+    Search,
+}
+
+/// How much of its test a plan contains, from the most to the least.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Extent {
+    #[default]
+    Whole,
+    /// The test of a task got a lower time limit, because it had already failed.
+    Shortened,
+    /// A node or a signal ended the test.
+    Cut,
+}
+
+/// The task whose limit a valid test has missed.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FailedTask {
+    /// The words of `messenger test` that name the task, and those that changed it. They never select a program.
+    pub(crate) flags: Vec<String>,
+    pub(crate) reason: String,
+}
+
+impl Origin {
+    pub(crate) fn is_from_search(&self) -> bool {
+        self.writer == Writer::Search
+    }
+}
