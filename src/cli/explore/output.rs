@@ -26,11 +26,12 @@ use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
 use crate::workbench::report::outcome::{Outcome, Status};
-use crate::workbench::report::{Report, write_recordings};
+use crate::workbench::report::{Report, origin, write_recordings};
 use crate::workbench::text::format::Seconds;
 use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::{Kind, Line};
 use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
 
 /// Time after which the next seed updates the file of `--summary`.
 ///
@@ -46,8 +47,8 @@ pub(super) enum Size<'a> {
     Original,
     /// The test of a seed again, with the page of its first report.
     Unreduced(Option<&'a str>),
-    /// A smaller test, with the page of the seed's first report.
-    Reduced(Option<&'a str>),
+    /// The test of a reduced or saved plan, with the page of the seed's first report.
+    Reduced(&'a Plan, Option<&'a str>),
 }
 
 pub(super) struct Output<'a> {
@@ -145,12 +146,15 @@ impl<'a> Output<'a> {
             self.has_other_failure.store(is_other, Ordering::Relaxed);
         }
         outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
-        outcome.reduced = matches!(size, Size::Reduced(_));
-        if let Size::Reduced(Some(page)) | Size::Unreduced(Some(page)) = size {
+        outcome.reduced = matches!(size, Size::Reduced(..));
+        if let Size::Reduced(_, Some(page)) | Size::Unreduced(Some(page)) = size {
             // The name of the folder stands before that of the page.
             outcome.original = page.rsplit('/').nth(1).map(str::to_owned);
         }
-        write_recordings(&run.world, &folder).and(report.write_in_store(&folder, &outcome))?;
+        let given = if let Size::Reduced(plan, _) = size { Some(plan) } else { None };
+        write_recordings(&run.world, &folder)
+            .and(origin::record(&run.world, &outcome, given, &folder))
+            .and(report.write_in_store(&folder, &outcome))?;
         self.store.publish(&folder);
         if outcome.verdict == Status::Invalid {
             *self.help.lock().expect("no thread panicked") =

@@ -77,7 +77,7 @@ pub(super) fn reduce_and_print(
                     print_line(args, &format!("  saved: {file}"))?;
                 }
             }
-            output.report_on(screen, &run, Size::Reduced(original))?
+            output.report_on(screen, &run, Size::Reduced(&shrunk.plan, original))?
         }
         Reduction::OnlySlow(run) => {
             let line =

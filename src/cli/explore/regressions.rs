@@ -9,6 +9,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::faults::check_driver;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};
+use crate::cli::job::search::note_failed_task;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
@@ -68,18 +69,15 @@ pub(super) fn run(
         ran += 1;
         findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
         findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
-        findings.gaps.extend(
-            Gaps::of_plan(&plan, || output.program.has_race_detector())
-                .into_iter()
-                .filter(|gap| *gap == Gap::NoRaceDetector),
-        );
+        findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
+        output.progress.suspend(|| note_failed_task(&plan, &name(&file)));
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));
         }
         let Some(failure) = &tried.failure else { continue };
 
-        let (references, summary) = output.report(&run, Size::Reduced(None))?;
+        let (references, summary) = output.report(&run, Size::Reduced(&plan, None))?;
         findings.add_saved_failure(&name(&file), &tried, &failure.signature, references.clone());
         let seed =
             EndedSeed { tried: &tried, difference: None, references: &references, is_new_failure: true };

@@ -90,6 +90,8 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
     let text = read_text(file, PLAN_MEBIBYTES_MAX).map_err(with_path(file))?;
     let mut plan = Plan::of_workloads(workloads, &text)
         .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
-    plan.origin = released_origin(&plan, path);
+    if !plan.origin.is_stated() {
+        plan.origin = released_origin(&plan, path);
+    }
     Ok(plan)
 }

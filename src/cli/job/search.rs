@@ -184,12 +184,12 @@ impl Search {
         }
         if args.job.plan.is_some() {
             note_failed_task(&plan, "this plan");
-            for gap in Gaps::of_plan(&plan, || program.has_race_detector())
-                .into_iter()
-                .filter(|gap| *gap == Gap::NoRaceDetector)
-            {
-                line.add_gap(gap);
-            }
+            // Each seed adds the gaps of its settings. `--last` only reduces the failure of a shortened test.
+            let mut gaps = Gaps::of_plan(&plan, || program.has_race_detector());
+            gaps.retain(|gap| {
+                !Gaps::of_settings(&plan).contains(gap) && (self.last.is_none() || *gap != Gap::ShortenedPlan)
+            });
+            gaps.into_iter().for_each(|gap| line.add_gap(gap));
         }
         program.check()?;
         check_driver(&plan.settings, driver)?;

@@ -183,6 +183,7 @@ impl<'a> Runner<'a> {
             outcome.gaps = Gaps::default();
         }
 
+        let recorded = recorded.and(report::origin::record(&world, &outcome, Some(plan), &folder));
         let written = recorded.and(report.write_in_store(&folder, &outcome));
         if written.is_ok() {
             self.store.publish(&folder);

@@ -1,13 +1,60 @@
 //! The origin of the plan in a report.
 
+use std::io;
+use std::path::Path;
+
+use super::files::write_buffered;
 use super::outcome::{Outcome, Status};
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::lead::CUT_PLAN;
+use crate::workbench::world::World;
 use crate::workbench::world::origin::{Extent, FailedTask, Origin};
 use crate::workbench::world::plan::Plan;
 
 /// A part of the name of a data race's finding, and of its saved plan.
 pub(crate) const DATA_RACE: &str = "data-race";
+
+/// Writes the plan of a report again, if the verdict gives it an origin. `given` is the plan that the test has run.
+pub(crate) fn record(
+    world: &World,
+    outcome: &Outcome,
+    given: Option<&Plan>,
+    folder: &Path,
+) -> io::Result<()> {
+    let file = folder.join("plan.json");
+    let has_origin = given.is_some_and(|plan| plan.origin.is_stated());
+    // A very long test has no plan.
+    if !file.exists() || (outcome.is_passed() && !has_origin) {
+        return Ok(());
+    }
+
+    let mut plan = Plan::of(world);
+    let shown = of_outcome(outcome, &plan);
+    plan.origin = shown.clone();
+    if let Some(given) = given.filter(|given| given.operations.is_some()) {
+        // A crash after the last planned step cuts nothing off. One before any request leaves the whole test to do.
+        let is_complete = size(&plan) == size(given) && !world.history().is_empty();
+        if is_complete && outcome.verdict == Status::Invalid {
+            plan.origin.extent = Extent::Whole;
+        }
+        inherit(&mut plan.origin, &given.origin);
+    }
+    plan.origin.overrides_report = plan.origin != shown;
+    if plan.origin.is_stated() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }
+}
+
+/// Returns the numbers of operations and faults.
+fn size(plan: &Plan) -> (Option<usize>, usize) {
+    (plan.operations.as_ref().map(Vec::len), plan.settings.planned_faults.len())
+}
+
+/// Makes the plan of a repetition the same test as the plan that it has repeated.
+fn inherit(origin: &mut Origin, given: &Origin) {
+    origin.extent = origin.extent.max(given.extent);
+    origin.was_unknown |= given.was_unknown;
+    origin.was_data_race |= given.was_data_race;
+    origin.failed_task = given.failed_task.clone().or_else(|| origin.failed_task.take());
+}
 
 /// Returns what the outcome of a test shows about the plan of its report.
 pub(crate) fn of_outcome(outcome: &Outcome, plan: &Plan) -> Origin {
@@ -26,6 +73,7 @@ pub(crate) fn of_outcome(outcome: &Outcome, plan: &Plan) -> Origin {
 
     Origin {
         writer: plan.origin.writer,
+        overrides_report: false,
         extent,
         was_unknown: outcome.verdict == Status::Unknown && extent != Extent::Cut && plan.may_be_reduced(),
         // A repetition that passed has no finding, only the gap.

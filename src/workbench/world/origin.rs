@@ -9,6 +9,9 @@ pub(crate) struct Origin {
     /// The settings in a file show its writer, so the plans of a search need no newer format for it.
     #[serde(skip)]
     pub(crate) writer: Writer,
+    /// Whether the file states even a default origin, because its report would suggest another one.
+    #[serde(skip)]
+    pub(crate) overrides_report: bool,
     pub(crate) extent: Extent,
     /// Whether the verdict was unknown. The plan is then judged as strictly as any test, even if it is short.
     #[serde(rename = "unknown", skip_serializing_if = "std::ops::Not::not")]
@@ -50,6 +53,11 @@ pub(crate) struct FailedTask {
 }
 
 impl Origin {
+    /// Whether the file has the field `origin`. Versions up to 0.1.8 refuse such a file.
+    pub(crate) fn is_stated(&self) -> bool {
+        *self != Self { writer: self.writer, ..Self::default() }
+    }
+
     pub(crate) fn is_from_search(&self) -> bool {
         self.writer == Writer::Search
     }

@@ -217,8 +217,14 @@ impl Plan {
             members.push(("requires_write", json!(true)));
         }
 
+        if self.origin.is_stated() {
+            members.push(("origin", json!(self.origin)));
+        }
+
         // A plan has the oldest version that can describe it.
-        let version = if settings.search.requires_write {
+        let version = if self.origin.is_stated() {
+            5
+        } else if settings.search.requires_write {
             4
         } else if members.len() > count_in_version_2 || settings.search.separation == Separation::Hosts {
             3
@@ -251,7 +257,11 @@ impl Plan {
             .check_workload(workload.name())
             .map_err(|error| invalid_plan(format!("require: {error}")))?;
         let rows = file.operations.take();
-        let origin = Origin { writer: writer_of_file(file.requires_progress), ..Origin::default() };
+        let origin = Origin {
+            writer: writer_of_file(file.requires_progress),
+            overrides_report: file.origin.is_some(),
+            ..file.origin.take().unwrap_or_default()
+        };
 
         let settings = file.settings()?;
         settings.check().map_err(|error| invalid_plan(error.to_string()))?;
@@ -391,7 +401,7 @@ impl PlannedOperation {
 }
 
 /// The latest version of the format.
-const VERSION: u64 = 4;
+const VERSION: u64 = 5;
 
 /// The member that plans of all versions have.
 #[derive(Deserialize)]
@@ -450,6 +460,7 @@ struct File {
     #[serde(default)]
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
+    origin: Option<Origin>,
 }
 
 impl File {

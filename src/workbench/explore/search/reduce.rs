@@ -11,6 +11,7 @@ use super::runner::{Run, Runner};
 use super::starts::start_seed_of_group;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
@@ -94,7 +95,9 @@ impl Reducer<'_> {
 
     fn reduce(&self) -> io::Result<Reduction> {
         let Self { runner, failure, .. } = *self;
-        let shrunk = Box::new(self.shrink());
+        let mut shrunk = Box::new(self.shrink());
+        shrunk.plan.origin.was_data_race =
+            failure.signature == Signature::Failure(&FailureKind::DataRace).to_string();
         let took = self.started.elapsed();
         runner.check_stopped()?;
 
