@@ -124,8 +124,11 @@ fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flag
         else {
             break;
         };
-        let (whole, task) = (cut.flags(line)?, flags.only(&TASK_FLAGS));
-        flags = if task.is_empty() { whole } else { whole.without(&TASK_FLAGS).chain(&task) };
+        // Flags beside the plan, such as `--seed`, also apply to the whole test.
+        let added = flags.without(&["--plan"]);
+        let whole = cut.flags(line)?.filter(|flag| !added.has(&flag.name));
+        flags =
+            if added.only(&TASK_FLAGS).is_empty() { whole } else { whole.without(&TASK_FLAGS) }.chain(&added);
     }
     Ok(flags)
 }
