@@ -1,7 +1,7 @@
 //! What a running search writes: reports, a line of JSON for each seed, and its progress.
 
 use std::io;
-use std::path::Path;
+use std::path::{self, Path};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -47,8 +47,12 @@ pub(super) enum Size<'a> {
     Original,
     /// The test of a seed again, with the page of its first report.
     Unreduced(Option<&'a str>),
-    /// The test of a reduced or saved plan, with the page of the seed's first report.
-    Reduced(&'a Plan, Option<&'a str>),
+    /// The test of a reduced or saved plan, with the file of `--regressions` and the page of the seed's first report.
+    Reduced {
+        plan: &'a Plan,
+        saved: Option<&'a Path>,
+        original: Option<&'a str>,
+    },
 }
 
 pub(super) struct Output<'a> {
@@ -146,12 +150,16 @@ impl<'a> Output<'a> {
             self.has_other_failure.store(is_other, Ordering::Relaxed);
         }
         outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
-        outcome.reduced = matches!(size, Size::Reduced(..));
-        if let Size::Reduced(_, Some(page)) | Size::Unreduced(Some(page)) = size {
+        outcome.reduced = matches!(size, Size::Reduced { .. });
+        if let Size::Reduced { plan: Plan { chance: Some(_), .. }, saved: Some(file), .. } = size {
+            // `--last` can run in another folder.
+            outcome.saved = Some(path::absolute(file)?.to_string_lossy().into_owned());
+        }
+        if let Size::Reduced { original: Some(page), .. } | Size::Unreduced(Some(page)) = size {
             // The name of the folder stands before that of the page.
             outcome.original = page.rsplit('/').nth(1).map(str::to_owned);
         }
-        let given = if let Size::Reduced(plan, _) = size { Some(plan) } else { None };
+        let given = if let Size::Reduced { plan, .. } = size { Some(plan) } else { None };
         write_recordings(&run.world, &folder)
             .and(origin::record(&run.world, &outcome, given, &folder))
             .and(report.write_in_store(&folder, &outcome))?;

@@ -49,16 +49,16 @@ pub(super) fn reduce_and_print(
     let kind = failures.by_frequency().into_iter().find(|kind| kind.failure == failure.signature);
     let original = kind.and_then(|kind| kind.references.report.as_deref());
     let (references, summary) = match reduction {
-        Reduction::Reduced { run, shrunk, took, doubt } => {
+        Reduction::Reduced { run, mut shrunk, took, doubt } => {
             let note = doubt.map(|doubt| match doubt {
                 Doubt::NotRepeatable => NOT_REPEATABLE,
                 Doubt::NotExamined => NOT_EXAMINED,
             });
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();
-            let saved =
-                has_begun.then(|| regressions::save(runner, output, &shrunk.plan, &failure.signature));
-            let saved = saved.flatten().map(|file| file.display().to_string());
+            let file =
+                if has_begun { regressions::save(runner, output, failure, &mut shrunk.plan)? } else { None };
+            let saved = file.as_ref().map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
@@ -77,7 +77,11 @@ pub(super) fn reduce_and_print(
                     print_line(args, &format!("  saved: {file}"))?;
                 }
             }
-            output.report_on(screen, &run, Size::Reduced(&shrunk.plan, original))?
+            output.report_on(
+                screen,
+                &run,
+                Size::Reduced { plan: &shrunk.plan, saved: file.as_deref(), original },
+            )?
         }
         Reduction::OnlySlow(run) => {
             let line =

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::output::{Output, Size};
 use super::print::{print_line, print_text};
@@ -10,22 +11,27 @@ use crate::cli::job::faults::check_driver;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};
 use crate::cli::job::search::note_failed_task;
+use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
-use crate::workbench::explore::Tried;
 use crate::workbench::explore::search::{
-    EndedSeed, Findings, Observer as _, Runner, Seeds, fits, is_within_rules, run_saved, with_long_faults,
+    EndedSeed, Findings, Measurement, Observer as _, Replay, Runner, Seeds, fits, is_within_rules, run_saved,
 };
+use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload;
+use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
 
 const FLAG: &str = "--regressions";
 
 const SHORT_FAULTS: &str =
     "the saved plan keeps some short faults, so search again after a change of the node's timers";
+
+/// Time for the choice of a plan, unless half of `--shrink` is more.
+const CHOICE_TIME: Duration = Duration::from_secs(15);
 
 /// Maximum characters of the finding in the name of a file.
 const FINDING_MAX: usize = 24;
@@ -64,6 +70,12 @@ pub(super) fn run(
         plan.settings.search.separation = seeds.swarm.fixed.search.separation;
         plan.settings.search.requires_write |= seeds.swarm.fixed.search.requires_write;
         plan.settings.logging = args.job.logging.messages();
+        let show = |seed| output.progress.set_message(format!("{}: {seed}", name(&file)));
+        let replay =
+            with_progress_lines(&output.progress, || Replay::run(runner, &plan, args.jobs(), &show))?;
+        if let Some(replay) = &replay {
+            plan = replay.shown(&plan);
+        }
         let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
@@ -71,13 +83,17 @@ pub(super) fn run(
         findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
         output.progress.suspend(|| note_failed_task(&plan, &name(&file)));
-        if tried.verdict == Verdict::Unknown {
+        let is_flaky = tried.verdict == Verdict::Valid && replay.as_ref().is_some_and(Replay::has_failed);
+        if tried.verdict == Verdict::Unknown || is_flaky {
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));
+        } else if let (Some(replay), Verdict::Valid) = (&replay, tried.verdict) {
+            output.progress.suspend(|| print_line(args, &format!("{}: {replay}", name(&file))))?;
         }
         let Some(failure) = &tried.failure else { continue };
 
-        let (references, summary) = output.report(&run, Size::Reduced(&plan, None))?;
+        let (references, summary) =
+            output.report(&run, Size::Reduced { plan: &plan, saved: Some(&file), original: None })?;
         findings.add_saved_failure(&name(&file), &tried, &failure.signature, references.clone());
         let seed =
             EndedSeed { tried: &tried, difference: None, references: &references, is_new_failure: true };
@@ -121,24 +137,53 @@ fn name(file: &Path) -> String {
     file.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Saves the reduced plan of a user's nodes with long faults, and returns its file.
+/// Finds the seeds that the failure of a user's nodes needs. With `--regressions`, saves a plan and returns its file.
 ///
-/// An error is only printed, because the report has the reduced plan.
-pub(super) fn save(runner: &Runner<'_>, output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
-    let folder = output.args.regressions.as_deref().filter(|_| !output.program.is_built_in())?;
-    let lengthened = with_long_faults(runner, plan, finding);
-    if lengthened.is_cut_short {
+/// An error of that file is only printed, because the report has the reduced plan.
+pub(super) fn save(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    failure: &FoundFailure,
+    reduced: &mut Plan,
+) -> io::Result<Option<PathBuf>> {
+    let Output { args, program, progress, .. } = output;
+    if program.is_built_in() {
+        return Ok(None);
+    }
+    let measurement = |time| Measurement::new(runner, failure, args.jobs(), time);
+    let half = Duration::from(args.shrink) / 2;
+
+    // The bar of the search has ended.
+    progress.reset();
+    progress
+        .set_message(format!("seed {} fails; trying its plan with other seeds", failure.plan.settings.seed));
+    let choice = with_progress_lines(progress, || match &args.regressions {
+        Some(_) => measurement(half.max(CHOICE_TIME)).choose(reduced).map(Some),
+        // `test --last` runs the plan of the report.
+        None => measurement(half.min(CHOICE_TIME)).set_seeds(reduced).map(|()| None),
+    });
+    progress.finish_and_clear();
+    let (Some(choice), Some(folder)) = (choice?, &args.regressions) else { return Ok(None) };
+
+    if choice.has_short_faults {
         print_note(&SHORT_FAULTS);
     }
-    write(folder, &lengthened.plan, finding)
-        .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
-        .ok()
+    if let Some(Chance { needed, tried, failed }) = choice.plan.chance.filter(|chance| !chance.is_enough()) {
+        print_note(&format_args!(
+            "the saved plan failed in only {failed} of {tried} other seeds, so the maximum of {needed} seeds can miss its \
+             bug: also search again after a fix"
+        ));
+    }
+    let written = write(folder, &choice.plan, &failure.signature);
+    Ok(written.map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}"))).ok())
 }
 
 fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
-    let mut text = Vec::new();
+    let (mut text, mut bare) = (Vec::new(), Vec::new());
     plan.write(&mut text)?;
-    let file = folder.join(file_name(plan.workload.name(), finding, &text));
+    // The counts of seeds depend on the speed of the machine, so they make no second file for the same test.
+    Plan { chance: None, ..plan.clone() }.write(&mut bare)?;
+    let file = folder.join(file_name(plan.workload.name(), finding, &bare));
     if !file.exists() {
         replace_file(&file, &String::from_utf8_lossy(&text)).map_err(with_path(&file))?;
     }

@@ -197,7 +197,11 @@ impl Attempt<'_> {
     }
 
     fn run_seed(&self, test: &Test, seed: u64, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
-        let mut flags = test.flags.with("--seed", seed.to_string());
+        let mut flags = if test.has_seeds_of_plan {
+            test.flags.clone()
+        } else {
+            test.flags.with("--seed", seed.to_string())
+        };
         if let Some(program) = &self.program {
             flags = flags.with("--bin", program);
         }
@@ -211,6 +215,9 @@ impl Attempt<'_> {
 
         self.submission.store.note_change();
         let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
+        if test.has_seeds_of_plan {
+            graded.seeds = Vec::from_iter(outcome.seed);
+        }
         let refusal = outcome.gaps.iter().find(|gap| gap.is_wrong_refusal());
         graded.gaps.extend(refusal.map(|gap| gap.in_seed(seed, None)));
         if graded.seeds.len() == 1 {

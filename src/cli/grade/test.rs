@@ -28,6 +28,8 @@ pub(super) struct Test {
     pub(super) flags: Flags,
     pub(super) workload: &'static dyn Workload,
     pub(super) seeds: Vec<u64>,
+    /// Whether the only test runs the seeds that its plan needs.
+    pub(super) has_seeds_of_plan: bool,
     /// The gaps that the settings and the seeds show.
     pub(super) gaps: Gaps,
     /// The probable mistakes in the flags of the task.
@@ -56,6 +58,7 @@ impl Test {
         // Each test finds out whether its program has a race detector.
         let mut gaps = Gaps::of_plan(&job.plan, || None);
         gaps.extend(skipped);
+        let has_seeds_of_plan = job.plan.chance.is_some() && !own.has("--seed") && task.seeds.is_none();
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;
@@ -90,6 +93,7 @@ impl Test {
             flags,
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
+            has_seeds_of_plan,
             gaps,
             slips,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),

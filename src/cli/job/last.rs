@@ -57,6 +57,9 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     if job.gaps(line).contains(&Gap::NoRaceDetector) {
         line.add_gap(Gap::NoRaceDetector);
     }
+    if let Some(file) = earlier.outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
+        job.saved = Some(Job::new(job.flags.with("--plan", file), line)?.plan);
+    }
 
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));

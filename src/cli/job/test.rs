@@ -46,6 +46,8 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) task: Option<Exercise>,
     /// The report whose plan the job repeats.
     pub(in crate::cli) earlier: Option<RecordedTest>,
+    /// With `--last`: the saved plan, whose seeds run if the own seed of the reduced plan passes.
+    pub(in crate::cli) saved: Option<Plan>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
 }
@@ -103,7 +105,7 @@ impl<'a> Job<'a> {
         if is_exercise && program.driver() == Driver::Traced {
             overlap_handlers(&mut plan, &program);
         }
-        Ok(Self { program, plan, count, task, earlier, flags })
+        Ok(Self { program, plan, count, task, earlier, saved: None, flags })
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
@@ -129,9 +131,9 @@ impl<'a> Job<'a> {
     }
 
     /// Returns the gaps that the run of a passed test shows.
-    pub(in crate::cli) fn gaps_of_run(&self, world: &World) -> Gaps {
+    pub(in crate::cli) fn gaps_of_run(&self, world: &World, plan: &Plan) -> Gaps {
         let mut gaps = Gaps::default();
-        gaps.extend(purpose::gap_of_run(world, &self.plan));
+        gaps.extend(purpose::gap_of_run(world, plan));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.flags.has("--graded") && !allows_idle_faults {
             let is_from_search = self.plan.origin.is_from_search();
@@ -159,18 +161,22 @@ impl<'a> Job<'a> {
 
     /// Returns the plan of each test.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
-        (0..self.count).map(|number| {
-            let mut plan = self.plan.clone();
-            plan.settings.set_seed(plan.settings.seed.wrapping_add(number));
-            plan
-        })
+        (0..self.count).map(|number| self.plan.with_later_seed(number))
+    }
+
+    /// Whether the test runs all seeds that its plan needs, because no flag chooses the seeds.
+    pub(in crate::cli) fn has_seeds_of_plan(&self) -> bool {
+        self.plan.chance.is_some()
+            && self.program.is_virtual
+            && self.flags.only(&["--seed", "--test-count"]).is_empty()
     }
 
     /// Returns the flags that resolve to the test of one seed.
     pub(in crate::cli) fn flags(&self, seed: u64) -> Flags {
         let flags = self.flags.without(&OF_ONE_RUN);
         let is_planned = flags.has("--plan") && !flags.has("--seed") && seed == self.plan.settings.seed;
-        if is_planned { flags } else { flags.with("--seed", seed.to_string()) }
+        // After an edit of the node, only all seeds of the plan repeat its failure.
+        if is_planned || self.has_seeds_of_plan() { flags } else { flags.with("--seed", seed.to_string()) }
     }
 
     /// Returns the words that describe the test of a seed without its program, for `--last`.

@@ -2,6 +2,7 @@
 
 mod progress;
 mod runner;
+mod seeds;
 
 use std::io;
 use std::path::PathBuf;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use super::progress::Progress;
+use super::seeds;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::task::Exercise;
@@ -20,6 +21,7 @@ use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::explore::search::Replay;
 use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
@@ -34,6 +36,9 @@ use crate::workbench::world::plan::Plan;
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+
+const NOT_REPEATED: &str =
+    "this seed failed once, and passed when it ran again: see `explore --check-determinism`";
 
 const INCOMPLETE: &str = "the report is incomplete";
 
@@ -75,13 +80,20 @@ impl<'a> Runner<'a> {
         }
         let mut has_shown_notes = false;
         for plan in job.plans() {
-            let (started, seed) = (Instant::now(), plan.settings.seed);
+            let started = Instant::now();
+            let (plan, replay) = if job.has_seeds_of_plan() {
+                self.store.create()?;
+                seeds::select(job, &subject, &self.store.path)?
+            } else {
+                (plan, None)
+            };
+            let seed = plan.settings.seed;
             let heading = self.heading(job, seed, 1);
             if !is_quiet {
                 self.show(&heading)?;
             }
 
-            let ended = self.run_test(job, &subject, &plan, job.can_end_early())?;
+            let ended = self.run_test(job, &subject, &plan, replay.as_ref(), job.can_end_early())?;
             self.cases.push(self.case(job, &ended, started.elapsed()));
             if !ended.outcome.gaps.is_empty() {
                 self.gaps.push(ended.outcome.gaps.clone());
@@ -89,6 +101,7 @@ impl<'a> Runner<'a> {
             let has_own_gap = ended.outcome.gaps.iter().any(Gap::is_of_run);
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
+                self.show(&ended.outcome.seeds.iter().collect())?;
                 check_signal()?;
                 continue;
             }
@@ -110,6 +123,7 @@ impl<'a> Runner<'a> {
         job: &Job<'_>,
         subject: &Subject<'_>,
         plan: &Plan,
+        replay: Option<&Replay>,
         can_end_early: bool,
     ) -> io::Result<Ended> {
         let seed = plan.settings.seed;
@@ -121,7 +135,7 @@ impl<'a> Runner<'a> {
         self.store.announce(&folder);
         let command =
             self.args.graded.clone().unwrap_or_else(|| self.line.typed_command("test", &job.flags(seed)));
-        let number = seed.wrapping_sub(job.plan.settings.seed) + 1;
+        let number = seed.wrapping_sub(job.plan.settings.seed).min(job.count - 1) + 1;
         let mut progress = Progress::new(plan.settings.time_limit, number, job.count);
         let mut ending = run_nodes(subject, &mut world, &folder, &command, &mut progress)?;
 
@@ -138,12 +152,15 @@ impl<'a> Runner<'a> {
         };
         if world.is_shortened() && ending.cut_short.is_none() && !is_confirmed() {
             fs::remove_dir_all(&folder).map_err(with_path(&folder))?;
-            return self.run_test(job, subject, plan, false);
+            return self.run_test(job, subject, plan, replay, false);
         }
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {
             ending.cut_short = Some(error.to_string());
+        }
+        if results.verdict == Verdict::Valid && replay.is_some_and(Replay::has_failed) {
+            ending.cut_short = Some(NOT_REPEATED.to_owned());
         }
 
         let description = job.program.describe();
@@ -170,9 +187,10 @@ impl<'a> Runner<'a> {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
         if outcome.is_passed() {
+            outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
-            outcome.gaps.extend(job.gaps_of_run(&world));
+            outcome.gaps.extend(job.gaps_of_run(&world, plan));
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
             }
@@ -232,7 +250,7 @@ impl<'a> Runner<'a> {
     fn last_lines(&self, job: &Job<'_>, outcome: &Outcome) -> Vec<String> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
-        let mut lines: Vec<_> = gaps.map(Gap::line).collect();
+        let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
         // Maelstrom passes a test with a wrong refusal, so a script gets the same line.
         let is_weak_plan = |gap: &Gap| gap.is_of_run() && !gap.is_wrong_refusal();
         // A task can require more than a valid test, and has its own last line.

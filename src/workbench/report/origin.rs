@@ -22,7 +22,7 @@ pub(crate) fn record(
     folder: &Path,
 ) -> io::Result<()> {
     let file = folder.join("plan.json");
-    let has_origin = given.is_some_and(|plan| plan.origin.is_stated());
+    let has_origin = given.is_some_and(Plan::needs_version_5);
     // A very long test has no plan.
     if !file.exists() || (outcome.is_passed() && !has_origin) {
         return Ok(());
@@ -37,10 +37,11 @@ pub(crate) fn record(
         if is_complete && outcome.verdict == Status::Invalid {
             plan.origin.extent = Extent::Whole;
         }
+        plan.chance = given.chance;
         inherit(&mut plan.origin, &given.origin);
     }
     plan.origin.overrides_report = plan.origin != shown;
-    if plan.origin.is_stated() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }
+    if plan.needs_version_5() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }
 }
 
 /// Returns the numbers of operations and faults.

@@ -75,6 +75,12 @@ pub(crate) struct Outcome {
     /// The name of the report of the same seed before its reduction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) original: Option<String>,
+    /// The saved plan of a failure that needs chance. It can fail more often than the plan of this report.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) saved: Option<String>,
+    /// What the seeds of a passed plan show, if it needs several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) seeds: Option<String>,
     /// The path of the page. Only `--json` prints it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,

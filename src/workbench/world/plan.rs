@@ -28,6 +28,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use thiserror::Error;
 
+use super::chance::Chance;
 use super::origin::{Origin, Writer};
 use crate::json::parser::Parser;
 use crate::json::write::{WriteJson as _, write_field};
@@ -57,6 +58,8 @@ pub struct Plan {
     /// The operations; `None` if they are generated.
     pub operations: Option<Vec<PlannedOperation>>,
     pub(crate) origin: Origin,
+    /// `None` if one seed tests the plan.
+    pub(crate) chance: Option<Chance>,
 }
 
 /// An operation with its time.
@@ -94,7 +97,20 @@ impl Plan {
         settings: Settings,
         operations: Option<Vec<PlannedOperation>>,
     ) -> Self {
-        Self { workload, settings, operations, origin: Origin::default() }
+        Self { workload, settings, operations, origin: Origin::default(), chance: None }
+    }
+
+    /// Returns the plan with the seed that is `offset` after its own.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn with_later_seed(&self, offset: u64) -> Self {
+        let mut plan = self.clone();
+        plan.settings.set_seed(self.settings.seed.wrapping_add(offset));
+        plan
+    }
+
+    /// Whether the file says more than the recording of a test does.
+    pub(crate) fn needs_version_5(&self) -> bool {
+        self.origin.is_stated() || self.chance.is_some()
     }
 
     /// Whether the plan lists too few operations for each kind to succeed.
@@ -220,9 +236,10 @@ impl Plan {
         if self.origin.is_stated() {
             members.push(("origin", json!(self.origin)));
         }
+        members.extend(self.chance.map(|chance| ("seeds", json!(chance))));
 
         // A plan has the oldest version that can describe it.
-        let version = if self.origin.is_stated() {
+        let version = if self.needs_version_5() {
             5
         } else if settings.search.requires_write {
             4
@@ -263,6 +280,11 @@ impl Plan {
             ..file.origin.take().unwrap_or_default()
         };
 
+        let chance = file.seeds;
+        if chance.is_some_and(|chance| chance.needed == 0) {
+            return Err(expected("seeds.needed", "at least 1", 0));
+        }
+
         let settings = file.settings()?;
         settings.check().map_err(|error| invalid_plan(error.to_string()))?;
 
@@ -270,7 +292,7 @@ impl Plan {
             Some(rows) => Some(parse_operations(rows, workload, settings.workers)?),
             None => None,
         };
-        Ok(Self { workload, settings, operations, origin })
+        Ok(Self { workload, settings, operations, origin, chance })
     }
 }
 
@@ -461,6 +483,7 @@ struct File {
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
     origin: Option<Origin>,
+    seeds: Option<Chance>,
 }
 
 impl File {

@@ -1,7 +1,6 @@
 //! Makes the faults of a reduced plan long again, so that the saved plan also fails with other timers in the node.
 
 use std::ops::Range;
-use std::time::{Duration as RealDuration, Instant};
 
 use super::recovery::run_with_long_recovery;
 use super::runner::Runner;
@@ -17,29 +16,17 @@ const LENGTHS: [u64; 3] = [4_000, 1_500, 500];
 /// Maximum operations of a fault before which a longer wait is tried.
 const WAITS_MAX: usize = 3;
 
-/// Real time for all tests. A plan with many faults keeps its first ones short.
-const TIME_MAX: RealDuration = RealDuration::from_secs(10);
-
-/// A plan with longer faults.
-pub(crate) struct Lengthened {
-    pub(crate) plan: Plan,
-    /// Whether the time limit or a signal has ended the attempts.
-    pub(crate) is_cut_short: bool,
-}
-
 /// Returns the plan with each fault as long as it can be, while the test still has this failure.
 ///
-/// In real time, where a test can fail by chance and takes many seconds, the plan stays as it is.
-pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &str) -> Lengthened {
+/// Other seeds cannot replace this: they change no timer of the node. If the time ends, the first faults stay short.
+pub(super) fn with_long_faults(
+    runner: &Runner<'_>,
+    reduced: &Plan,
+    failure: &str,
+    has_time: &dyn Fn() -> bool,
+) -> Plan {
     let mut plan = reduced.clone();
-    // With longer faults, a mended node can miss the required fraction of successes.
-    if !runner.driver().is_virtual() || matches!(plan.settings.availability, Availability::AtLeast(_)) {
-        return Lengthened { plan, is_cut_short: false };
-    }
-
     let lengths = LENGTHS.map(|millis| plan.settings.search.time_scale.millis(millis));
-    let started = Instant::now();
-    let has_time = || started.elapsed() < TIME_MAX && !runner.is_stopped();
     let still_fails = |plan: &Plan, length_max: Duration| {
         // A fault also grows with the faults that it overlaps.
         let is_too_long = |index| length_of(plan, index) > length_max.max(length_of(reduced, index));
@@ -49,10 +36,10 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
         {
             return false;
         }
-        let run = runner.run_for_report(plan.clone(), &has_time);
+        let run = runner.run_for_report(plan.clone(), has_time);
         // An abandoned run proves nothing, so the time is checked last.
         signature(&run.results).as_deref() == Some(failure)
-            && run_with_long_recovery(runner, &run, &has_time).is_none()
+            && run_with_long_recovery(runner, &run, has_time).is_none()
             && has_time()
     };
 
@@ -71,7 +58,7 @@ pub(crate) fn with_long_faults(runner: &Runner<'_>, reduced: &Plan, failure: &st
             plan = with_long_wait(plan, index, longest, &|plan| still_fails(plan, longest + longest));
         }
     }
-    Lengthened { plan, is_cut_short: !reduced.settings.planned_faults.is_empty() && !has_time() }
+    plan
 }
 
 /// Leaves time for a timer that runs from the start of a fault, as that of an election does.

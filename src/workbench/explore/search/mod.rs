@@ -2,6 +2,7 @@
 //!
 //! It returns values and prints nothing. An [`Observer`] writes the reports and shows the progress.
 
+mod choose;
 mod copy_check;
 mod coverage;
 mod experiment;
@@ -12,6 +13,7 @@ mod lengthen;
 mod recovery;
 mod reduce;
 mod references;
+mod replay;
 mod runner;
 mod saved;
 mod seeds;
@@ -29,15 +31,16 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use std::{io, iter, mem, thread};
 
+pub(crate) use self::choose::Measurement;
 pub(crate) use self::coverage::{Coverage, IdleNetwork};
 pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
 pub(crate) use self::first_run::{DataFolder, PREPARATION_SEED, observe};
-pub(crate) use self::lengthen::with_long_faults;
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
 pub(crate) use self::references::References;
+pub(crate) use self::replay::Replay;
 use self::runner::Start;
 pub(crate) use self::runner::{Run, Runner};
 pub(crate) use self::saved::{fits, is_within_rules, run_saved};

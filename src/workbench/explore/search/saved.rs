@@ -49,13 +49,17 @@ fn includes(searched: Fault, fault: Fault) -> bool {
 
 /// Runs a saved plan as a regression test. Returns `None` after a signal.
 pub(crate) fn run_saved(runner: &Runner<'_>, plan: &Plan) -> io::Result<Option<Run>> {
+    let run = run_and_judge(runner, plan);
+    runner.check_stopped()?;
+    Ok((!runner.is_stopped()).then_some(run))
+}
+
+pub(super) fn run_and_judge(runner: &Runner<'_>, plan: &Plan) -> Run {
     let judged = |mut run: Run| {
         run.results = Results::of_plan(&run.world, plan);
         run
     };
     let run = judged(runner.run_for_report(plan.clone(), &|| true));
     // As in the search, nodes that are only slow do not fail.
-    let run = run_with_long_recovery(runner, &run, &|| true).map_or(run, judged);
-    runner.check_stopped()?;
-    Ok((!runner.is_stopped()).then_some(run))
+    run_with_long_recovery(runner, &run, &|| true).map_or(run, judged)
 }

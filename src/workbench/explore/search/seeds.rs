@@ -54,6 +54,7 @@ impl Seeds {
             settings,
             operations: self.operations.clone(),
             origin: self.origin.clone(),
+            chance: None,
         }
     }
 

@@ -1,0 +1,107 @@
+//! Runs the seeds of a saved plan without reports, and selects the one seed that gets a report.
+
+use std::sync::Mutex;
+use std::{fmt, io};
+
+use super::runner::{Run, Runner};
+use super::saved::run_and_judge;
+use crate::workbench::checker::Verdict;
+use crate::workbench::environment::journal::Logging;
+use crate::workbench::explore::shrink::trials::with_threads;
+use crate::workbench::text::format::counted;
+use crate::workbench::verdict::purpose::gap_of_run;
+use crate::workbench::world::chance::Chance;
+use crate::workbench::world::plan::Plan;
+
+/// The results of the seeds of a plan. It is displayed as what a pass shows.
+pub(crate) struct Replay {
+    /// The result of the seed that stands for all, and its distance from the plan's own seed.
+    shown: (Rank, u64),
+    passed: usize,
+    unknown: usize,
+    chance: Chance,
+}
+
+/// The result of a seed. The first seed of the first rank stands for all.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Failed,
+    /// A node has reached a limit of the test, or has refused a request wrongly. No other seed excuses that.
+    Suspect,
+    Passed,
+    /// Valid with a gap, such as a fault without an effect.
+    Weak,
+    /// Unknown, or valid only with a long recovery.
+    Undecided,
+}
+
+impl Replay {
+    /// Runs the plan's own seed, and then the others up to the first failure. Returns `None` if one run tests the plan.
+    ///
+    /// `show` gets the progress. After a signal, the result is incomplete.
+    pub(crate) fn run(
+        runner: &Runner<'_>,
+        plan: &Plan,
+        jobs: usize,
+        show: &(dyn Fn(String) + Sync),
+    ) -> io::Result<Option<Self>> {
+        let (Some(chance), true) = (plan.chance, runner.driver().is_virtual()) else { return Ok(None) };
+        let mut quiet = plan.clone();
+        quiet.settings.logging = Logging { sent: false, received: false };
+
+        let replay = Mutex::new(Self { shown: (Rank::Undecided, 0), passed: 0, unknown: 0, chance });
+        let fails = |seeded: &Plan| {
+            let offset = seeded.settings.seed.wrapping_sub(plan.settings.seed);
+            show(format!("seed {} of {}", offset + 1, chance.needed));
+            let run = run_and_judge(runner, seeded);
+            let rank = Rank::of(&run, seeded);
+
+            let mut replay = replay.lock().expect("no thread panicked");
+            replay.shown = replay.shown.min((rank, offset));
+            replay.passed += usize::from(run.results.verdict == Verdict::Valid);
+            replay.unknown += usize::from(run.results.verdict == Verdict::Unknown);
+            rank == Rank::Failed
+        };
+        if !fails(&quiet) {
+            let mut others = (1..chance.needed).map(|offset| quiet.with_later_seed(offset.into()));
+            with_threads(jobs, &fails, &|| !runner.is_stopped(), |trials| trials.run(&mut others));
+        }
+        runner.check_stopped()?;
+        Ok(Some(replay.into_inner().expect("no thread panicked")))
+    }
+
+    /// Returns the plan with the seed that stands for all.
+    pub(crate) fn shown(&self, plan: &Plan) -> Plan {
+        plan.with_later_seed(self.shown.1)
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.shown.0 == Rank::Failed
+    }
+}
+
+impl fmt::Display for Replay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "passed {}", counted(self.passed, "seed"))?;
+        if self.unknown > 0 {
+            write!(f, " ({} more unknown)", self.unknown)?;
+        }
+        match self.chance {
+            Chance { tried: 0, .. } => Ok(()),
+            Chance { tried, failed, .. } => write!(f, "; with the bug, {failed} of {tried} failed"),
+        }
+    }
+}
+
+impl Rank {
+    fn of(Run { world, results, .. }: &Run, plan: &Plan) -> Self {
+        match results.verdict {
+            Verdict::Invalid => Self::Failed,
+            _ if world.settings().recovery != plan.settings.recovery => Self::Undecided,
+            _ if results.failure.is_some() || results.wrong_refusal.is_some() => Self::Suspect,
+            Verdict::Unknown => Self::Undecided,
+            Verdict::Valid if gap_of_run(world, plan).is_some() => Self::Weak,
+            Verdict::Valid => Self::Passed,
+        }
+    }
+}

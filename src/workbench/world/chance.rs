@@ -1,0 +1,68 @@
+//! How often a saved plan failed with its bug, and how many seeds therefore test a fix.
+
+use serde::{Deserialize, Serialize};
+
+/// Maximum seeds that a search gives a plan.
+pub(crate) const SEEDS_MAX: u32 = 60;
+
+/// The accepted probability that all seeds pass although the bug remains.
+const MISSES_MAX: f64 = 0.05;
+
+/// The field `seeds` of a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Chance {
+    /// The number of seeds to run, from the plan's own seed on.
+    pub(crate) needed: u32,
+    /// The other seeds that ran with the bug.
+    #[serde(default)]
+    pub(crate) tried: u32,
+    /// Those of them that showed the bug.
+    #[serde(default)]
+    pub(crate) failed: u32,
+}
+
+impl Chance {
+    pub(crate) fn new(tried: u32, failed: u32) -> Self {
+        let with = |needed| Self { needed, tried, failed };
+        (1..SEEDS_MAX).map(with).find(|chance| chance.is_enough()).unwrap_or(with(SEEDS_MAX))
+    }
+
+    /// Whether the seeds miss a remaining bug in at most one run of twenty.
+    ///
+    /// The measured rate is uncertain, so each passed seed lowers the estimate for the next one.
+    pub(crate) fn is_enough(self) -> bool {
+        let passes = |earlier: u32| 1.0 - rate(self.tried + earlier, self.failed);
+        (0..self.needed).map(passes).product::<f64>() <= MISSES_MAX
+    }
+}
+
+/// Estimates the probability that the next seed fails. This is the Krichevsky-Trofimov estimator.
+pub(crate) fn rate(tried: u32, failed: u32) -> f64 {
+    (f64::from(failed) + 0.5) / (f64::from(tried) + 1.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remaining_bug_is_missed_in_about_one_run_of_twenty() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for rate in [0.1, 0.2, 0.5, 0.8] {
+            let mut failures = |seeds: u32| (0..seeds).map(|_| u32::from(rng.f64() < rate)).sum::<u32>();
+            let is_missed = |_: &u32| {
+                let chance = Chance::new(20, failures(20));
+                failures(chance.needed) == 0
+            };
+            let misses = (0..2000).filter(is_missed).count();
+            assert!((20..=140).contains(&misses), "{misses} of 2000 at the rate {rate}");
+        }
+    }
+
+    #[test]
+    fn a_rare_failure_gets_the_maximum() {
+        let rare = Chance::new(100, 1);
+        assert_eq!((rare.needed, rare.is_enough()), (SEEDS_MAX, false));
+    }
+}
