@@ -75,6 +75,9 @@ impl Grader<'_> {
         } else if let Some(gap) = on_path {
             self.progress.suspend(|| print_note(&format_args!("task {}: {gap}", task.name)));
         }
+        if let Some(seeds) = graded.test.as_ref().and_then(|test| test.seeds.as_ref()) {
+            self.progress.suspend(|| print_note(&format_args!("task {}: {seeds}", task.name)));
+        }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
         if let Some(reason) = graded.reason().filter(|_| !has_own_report)
