@@ -57,7 +57,7 @@ pub(super) fn reduce_and_print(
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();
             let file =
-                if has_begun { regressions::save(runner, output, failure, &mut shrunk.plan)? } else { None };
+                if has_begun { regressions::save(runner, output, failure, &mut shrunk.plan) } else { None };
             let saved = file.as_ref().map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {

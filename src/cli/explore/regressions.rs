@@ -1,8 +1,8 @@
 //! `--regressions`: saves reduced plans in a folder, and runs them before later searches.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use super::output::{Output, Size};
 use super::print::{print_line, print_text};
@@ -16,7 +16,8 @@ use crate::cli::print::terminal::{print_error, print_note, with_flag};
 use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{
-    EndedSeed, Findings, Measurement, Observer as _, Replay, Runner, Seeds, fits, is_within_rules, run_saved,
+    EndedSeed, Findings, Measurement, NOT_REPEATED, Observer as _, Replay, Runner, Seeds, fits,
+    is_within_rules, run_saved,
 };
 use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::format::with_path;
@@ -83,8 +84,10 @@ pub(super) fn run(
         findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
         output.progress.suspend(|| note_failed_task(&plan, &name(&file)));
-        let is_flaky = tried.verdict == Verdict::Valid && replay.as_ref().is_some_and(Replay::has_failed);
-        if tried.verdict == Verdict::Unknown || is_flaky {
+        if tried.verdict != Verdict::Invalid && replay.as_ref().is_some_and(Replay::has_failed) {
+            return Err(io::Error::other(format!("{}: {NOT_REPEATED}", file.display())));
+        }
+        if tried.verdict == Verdict::Unknown {
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));
         } else if let (Some(replay), Verdict::Valid) = (&replay, tried.verdict) {
@@ -139,16 +142,16 @@ fn name(file: &Path) -> String {
 
 /// Finds the seeds that the failure of a user's nodes needs. With `--regressions`, saves a plan and returns its file.
 ///
-/// An error of that file is only printed, because the report has the reduced plan.
+/// An error is only printed, because the report has the reduced plan.
 pub(super) fn save(
     runner: &Runner<'_>,
     output: &Output<'_>,
     failure: &FoundFailure,
     reduced: &mut Plan,
-) -> io::Result<Option<PathBuf>> {
+) -> Option<PathBuf> {
     let Output { args, program, progress, .. } = output;
     if program.is_built_in() {
-        return Ok(None);
+        return None;
     }
     let measurement = |time| Measurement::new(runner, failure, args.jobs(), time);
     let half = Duration::from(args.shrink) / 2;
@@ -157,14 +160,20 @@ pub(super) fn save(
     progress.reset();
     progress
         .set_message(format!("seed {} fails; trying its plan with other seeds", failure.plan.settings.seed));
-    let choice = with_progress_lines(progress, || match &args.regressions {
-        Some(_) => measurement(half.max(CHOICE_TIME)).choose(reduced).map(Some),
+    let choice = with_progress_lines(progress, || {
+        if args.regressions.is_some() {
+            return Some(measurement(half.max(CHOICE_TIME)).choose(reduced));
+        }
         // `test --last` runs the plan of the report.
-        None => measurement(half.min(CHOICE_TIME)).set_seeds(reduced).map(|()| None),
+        measurement(half.min(CHOICE_TIME)).set_seeds(reduced);
+        None
     });
     progress.finish_and_clear();
-    let (Some(choice), Some(folder)) = (choice?, &args.regressions) else { return Ok(None) };
+    if let Err(error) = runner.check_stopped() {
+        print_error(&format_args!("cannot try further seeds: {error}"));
+    }
 
+    let (choice, folder) = choice.zip(args.regressions.as_ref())?;
     if choice.has_short_faults {
         print_note(&SHORT_FAULTS);
     }
@@ -174,8 +183,9 @@ pub(super) fn save(
              bug: also search again after a fix"
         ));
     }
-    let written = write(folder, &choice.plan, &failure.signature);
-    Ok(written.map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}"))).ok())
+    write(folder, &choice.plan, &failure.signature)
+        .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
+        .ok()
 }
 
 fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
@@ -184,7 +194,8 @@ fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
     // The counts of seeds depend on the speed of the machine, so they make no second file for the same test.
     Plan { chance: None, ..plan.clone() }.write(&mut bare)?;
     let file = folder.join(file_name(plan.workload.name(), finding, &bare));
-    if !file.exists() {
+    // A file that a user has edited stays. One that only lacks the seeds gets them.
+    if !file.exists() || (text != bare && fs::read(&file).is_ok_and(|old| old == bare)) {
         replace_file(&file, &String::from_utf8_lossy(&text)).map_err(with_path(&file))?;
     }
     Ok(file)

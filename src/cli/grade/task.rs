@@ -222,7 +222,7 @@ impl Attempt<'_> {
             graded.seeds = Vec::from_iter(outcome.seed);
         }
         let refusal = outcome.gaps.iter().find(|gap| gap.is_wrong_refusal());
-        graded.gaps.extend(refusal.map(|gap| gap.in_seed(seed, None)));
+        graded.gaps.extend(refusal.map(|gap| gap.in_seed(outcome.seed.unwrap_or(seed), None)));
         if graded.seeds.len() == 1 {
             graded.gaps.extend(outcome.gaps.clone());
         }

@@ -58,7 +58,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         line.add_gap(Gap::NoRaceDetector);
     }
     if let Some(file) = earlier.outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
-        job.saved = Some(Job::new(job.flags.with("--plan", file), line)?.plan);
+        job.saved = Some(Box::new(Job::new(job.flags.with("--plan", file), line)?));
     }
 
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };

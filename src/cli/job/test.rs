@@ -47,7 +47,7 @@ pub(in crate::cli) struct Job<'a> {
     /// The report whose plan the job repeats.
     pub(in crate::cli) earlier: Option<RecordedTest>,
     /// With `--last`: the saved plan, whose seeds run if the own seed of the reduced plan passes.
-    pub(in crate::cli) saved: Option<Plan>,
+    pub(in crate::cli) saved: Option<Box<Self>>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
 }
@@ -131,9 +131,9 @@ impl<'a> Job<'a> {
     }
 
     /// Returns the gaps that the run of a passed test shows.
-    pub(in crate::cli) fn gaps_of_run(&self, world: &World, plan: &Plan) -> Gaps {
+    pub(in crate::cli) fn gaps_of_run(&self, world: &World) -> Gaps {
         let mut gaps = Gaps::default();
-        gaps.extend(purpose::gap_of_run(world, plan));
+        gaps.extend(purpose::gap_of_run(world, &self.plan));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.flags.has("--graded") && !allows_idle_faults {
             let is_from_search = self.plan.origin.is_from_search();

@@ -21,7 +21,7 @@ use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
-use crate::workbench::explore::search::Replay;
+use crate::workbench::explore::search::{NOT_REPEATED, Replay};
 use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
@@ -36,9 +36,6 @@ use crate::workbench::world::plan::Plan;
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
-
-const NOT_REPEATED: &str =
-    "this seed failed once, and passed when it ran again: see `explore --check-determinism`";
 
 const INCOMPLETE: &str = "the report is incomplete";
 
@@ -81,11 +78,11 @@ impl<'a> Runner<'a> {
         let mut has_shown_notes = false;
         for plan in job.plans() {
             let started = Instant::now();
-            let (plan, replay) = if job.has_seeds_of_plan() {
+            let (job, plan, replay) = if job.has_seeds_of_plan() {
                 self.store.create()?;
                 seeds::select(job, &subject, &self.store.path)?
             } else {
-                (plan, None)
+                (job, plan, None)
             };
             let seed = plan.settings.seed;
             let heading = self.heading(job, seed, 1);
@@ -190,7 +187,7 @@ impl<'a> Runner<'a> {
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
-            outcome.gaps.extend(job.gaps_of_run(&world, plan));
+            outcome.gaps.extend(job.gaps_of_run(&world));
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
             }

@@ -14,12 +14,12 @@ use crate::workbench::explore::search::{Replay, Runner, run_saved};
 use crate::workbench::interrupt;
 use crate::workbench::world::plan::Plan;
 
-/// Runs the seeds that the job's plan needs, on all cores. Returns the test that stands for them, and their results.
-pub(super) fn select(
-    job: &Job<'_>,
+/// Runs the seeds that the job's plan needs, on all cores. Returns the job and the test that stand for them, and their results.
+pub(super) fn select<'j, 'a>(
+    job: &'j Job<'a>,
     subject: &Subject<'_>,
     store: &Path,
-) -> io::Result<(Plan, Option<Replay>)> {
+) -> io::Result<(&'j Job<'a>, Plan, Option<Replay>)> {
     let runner = Runner::new(subject, store);
     let jobs = thread::available_parallelism().map_or(1, usize::from);
     let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
@@ -33,11 +33,12 @@ pub(super) fn select(
         if job.saved.is_some()
             && run_saved(&runner, &job.plan)?.is_none_or(|run| run.results.verdict == Verdict::Invalid)
         {
-            return Ok((job.plan.clone(), None));
+            return Ok((job, job.plan.clone(), None));
         }
-        let plan = job.saved.as_ref().unwrap_or(&job.plan);
+        let job = job.saved.as_deref().unwrap_or(job);
+        let plan = &job.plan;
         let replay = Replay::run(&runner, plan, jobs, &|text| bar.set_message(text))?;
-        Ok((replay.as_ref().map_or_else(|| plan.clone(), |replay| replay.shown(plan)), replay))
+        Ok((job, replay.as_ref().map_or_else(|| plan.clone(), |replay| replay.shown(plan)), replay))
     };
     let give_up = || {
         let seed = interrupt::running_seeds().pop()?;

@@ -32,13 +32,16 @@ pub(crate) fn record(
     let shown = of_outcome(outcome, &plan);
     plan.origin = shown.clone();
     if let Some(given) = given.filter(|given| given.operations.is_some()) {
-        // A crash after the last planned step cuts nothing off. One before any request leaves the whole test to do.
-        let is_complete = size(&plan) == size(given) && !world.history().is_empty();
+        // A crash after the last planned step cuts nothing off. With only probes, the whole test is left to do.
+        let has_operation = world.history().iter().any(|invocation| !invocation.is_probe);
+        let is_complete = size(&plan) == size(given) && has_operation;
         if is_complete && outcome.verdict == Status::Invalid {
             plan.origin.extent = Extent::Whole;
         }
-        plan.chance = given.chance;
         inherit(&mut plan.origin, &given.origin);
+        if plan.origin.extent != Extent::Cut {
+            plan.chance = given.chance;
+        }
     }
     plan.origin.overrides_report = plan.origin != shown;
     if plan.needs_version_5() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }

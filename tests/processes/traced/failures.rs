@@ -108,11 +108,12 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
 }
 
 #[test]
-fn a_crash_in_a_final_read_leaves_no_plan_that_passes_without_operations() {
+fn a_reduced_crash_in_a_final_read_needs_no_operation() {
     let Some(root) = with_node("final") else { return };
     run_in(&root, "explore -w broadcast --nemesis none --seeds 1 --bin ./node.py -- crash", 1);
     assert_eq!(read(&root.join("store/latest/plan.json"))["operations"], json!([]));
-    assert_has(&run_in(&root, LAST, 2), "only the first part of a test");
+    run_in(&root, &format!("{LAST} -- crash"), 255);
+    assert_has(&run_in(&root, LAST, 0), "only the reduced test has passed");
 }
 
 #[test]

@@ -23,7 +23,7 @@ for line in sys.stdin:
     if 'echo' in body:
         if 'crash' in sys.argv: sys.exit(3)
         if 'mute' in sys.argv: continue
-        if 'race' in sys.argv: print('=' * 18, 'WARNING: DATA RACE', 'Write at 0x1 by goroutine 7:', '=' * 18, sep='\\n', file=sys.stderr, flush=True)
+        if 'race' in sys.argv: print('=' * 18, 'WARNING: DATA ' + 'RACE', 'Write at 0x1 by goroutine 7:', '=' * 18, sep='\\n', file=sys.stderr, flush=True)
         reply['echo'] = 'x' if 'wrong' in sys.argv else body['echo']
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
 # ";
@@ -80,7 +80,7 @@ fn results(root: &Path, plan: &str) -> [(i32, Vec<String>); 4] {
 fn each_origin_gives_the_same_results_in_each_place() {
     const ECHO: &str = "-w echo --node-count 1 --time-limit 2";
     const SEARCH: &str = "explore --node-count 1 --nemesis none --seeds 1 --shrink 600";
-    const LIMIT: &str = "[[task.limits]]\nwhat = 'nodes'\nvalue = '/nodes'\nbelow = 1";
+    const LIMIT: &str = "[[task.limit]]\nwhat = 'nodes'\nvalue = '/nodes'\nmax = 0.5";
 
     for (name, command, bug, origin, status) in [
         ("whole", format!("test --seed 1 {ECHO}"), "wrong", "null", 0),

@@ -127,7 +127,7 @@ fn all_seeds_have_one_report_and_flags_choose_other_seeds() {
 fn a_seed_that_fails_only_once_is_no_pass() {
     let Some(root) = with_node("once") else { return };
     let output = run_in(&root, &format!("test --plan a.json {BIN} 0 0 once"), 255);
-    assert!(output.contains("this seed failed once"), "{output}");
+    assert!(output.contains("a seed failed once"), "{output}");
 }
 
 #[test]

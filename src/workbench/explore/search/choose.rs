@@ -3,7 +3,6 @@
 //! A reduction keeps any plan that fails with one seed. An edit of the node changes its random numbers as another seed
 //! does, so the saved plan has to fail with other seeds too.
 
-use std::io;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -57,7 +56,7 @@ struct Candidate {
 }
 
 impl<'a> Measurement<'a> {
-    /// All tests end after `time`, or at a signal.
+    /// All tests end after `time`, at a signal, or at an error that stops the runner.
     pub(crate) fn new(
         runner: &'a Runner<'a>,
         failure: &'a FoundFailure,
@@ -68,19 +67,20 @@ impl<'a> Measurement<'a> {
     }
 
     /// Sets the seeds of a reduced plan that is not saved.
-    pub(crate) fn set_seeds(&self, reduced: &mut Plan) -> io::Result<()> {
+    pub(crate) fn set_seeds(&self, reduced: &mut Plan) {
         if self.can_vary(reduced) {
             let mut candidates = [Candidate::new(reduced.clone(), 1.0)];
             self.compare(&mut candidates);
-            reduced.chance = candidates[0].chance();
+            if candidates[0].tried > 0 {
+                reduced.chance = candidates[0].chance();
+            }
         }
-        self.runner.check_stopped()
     }
 
     /// Chooses among the reduced plan, that plan with long faults, and the whole test. Also sets the seeds of `reduced`.
-    pub(crate) fn choose(&self, reduced: &mut Plan) -> io::Result<Choice> {
+    pub(crate) fn choose(&self, reduced: &mut Plan) -> Choice {
         if !self.can_vary(reduced) {
-            return Ok(Choice { plan: reduced.clone(), has_short_faults: false });
+            return Choice { plan: reduced.clone(), has_short_faults: false };
         }
 
         // A failure that needs chance needs most of the time for its seeds. Any other one needs it for its timers.
@@ -99,7 +99,11 @@ impl<'a> Measurement<'a> {
         while is_certain && candidates[best].has_always_failed() && self.needs_round(&candidates[best]) {
             self.run_round(&mut candidates[best], &|| self.is_before(1.0));
         }
-        if !candidates.iter().all(Candidate::has_always_failed) {
+        if candidates.iter().all(Candidate::has_always_failed) {
+            // The longer faults can have taken all the time. They keep the order of events, so both plans count as one.
+            let tried = candidates.iter().map(|candidate| candidate.tried).sum();
+            (candidates[best].tried, candidates[best].failed) = (tried, tried);
+        } else {
             if !is_same_test(&self.failure.plan, reduced) {
                 candidates.push(Candidate::new(
                     Plan { origin: reduced.origin.clone(), ..self.failure.plan.clone() },
@@ -108,22 +112,10 @@ impl<'a> Measurement<'a> {
             }
             best = self.compare(&mut candidates);
         }
-        self.runner.check_stopped()?;
-        if std::env::var_os("DEBUG_CHOICE").is_some() {
-            for c in &candidates {
-                eprintln!(
-                    "CAND w{} {}/{} cost {} best {best}",
-                    c.weight,
-                    c.failed,
-                    c.tried,
-                    c.messages / u64::from(c.tried.max(1))
-                );
-            }
-        }
 
         reduced.chance = candidates[0].chance();
         let chosen = candidates.swap_remove(best);
-        Ok(Choice { plan: Plan { chance: chosen.chance(), ..chosen.plan }, has_short_faults })
+        Choice { plan: Plan { chance: chosen.chance(), ..chosen.plan }, has_short_faults }
     }
 
     /// In real time, a test takes many seconds. With a required fraction of successes, a correct node can fail another test.
@@ -144,9 +136,13 @@ impl<'a> Measurement<'a> {
     fn compare(&self, candidates: &mut [Candidate]) -> usize {
         loop {
             let untried = candidates.iter().position(|candidate| candidate.tried == 0);
-            let next = untried.unwrap_or_else(|| best_of(candidates));
+            let next = untried.unwrap_or_else(|| best_of(candidates, Candidate::score));
             if !self.needs_round(&candidates[next]) {
-                return best_of(candidates);
+                // A plan that has never failed is worth further seeds, but loses against any that has.
+                let has_failure = candidates.iter().any(|candidate| candidate.failed > 0);
+                return best_of(candidates, |candidate| {
+                    if has_failure && candidate.failed == 0 { 0.0 } else { candidate.score() }
+                });
             }
             self.run_round(&mut candidates[next], &|| self.is_before(1.0));
         }
@@ -157,7 +153,9 @@ impl<'a> Measurement<'a> {
         let plans: Vec<_> = offsets.map(|offset| candidate.plan.with_later_seed(offset.into())).collect();
         let candidate = Mutex::new(candidate);
         let count = |plan: &Plan| {
-            if let Some(run) = self.runner.run_while(plan.clone(), has_time) {
+            if let Some(run) = self.runner.run_while(plan.clone(), has_time)
+                && !self.runner.is_stopped()
+            {
                 let journal = run.world.journal();
                 let mut candidate = candidate.lock().expect("no thread panicked");
                 candidate.tried += 1;
@@ -185,7 +183,8 @@ impl Candidate {
     }
 
     fn chance(&self) -> Option<Chance> {
-        (!self.has_always_failed()).then(|| Chance::new(self.tried, self.failed))
+        let is_certain = self.has_always_failed() && self.tried >= ROUND_SEEDS;
+        (!is_certain).then(|| Chance::new(self.tried, self.failed))
     }
 
     /// The work counts less than the rate, because the number of seeds is limited.
@@ -199,8 +198,8 @@ impl Candidate {
     }
 }
 
-fn best_of(candidates: &[Candidate]) -> usize {
-    let scores = candidates.iter().map(Candidate::score).enumerate();
+fn best_of(candidates: &[Candidate], score: impl Fn(&Candidate) -> f64) -> usize {
+    let scores = candidates.iter().map(score).enumerate();
     scores.max_by(|(_, one), (_, other)| one.total_cmp(other)).map_or(0, |(index, _)| index)
 }
 

@@ -40,7 +40,7 @@ use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
 pub(crate) use self::references::References;
-pub(crate) use self::replay::Replay;
+pub(crate) use self::replay::{NOT_REPEATED, Replay};
 use self::runner::Start;
 pub(crate) use self::runner::{Run, Runner};
 pub(crate) use self::saved::{fits, is_within_rules, run_saved};

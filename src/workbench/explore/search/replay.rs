@@ -13,6 +13,10 @@ use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
 
+/// The error if the failed seed passes in the run for its report.
+pub(crate) const NOT_REPEATED: &str =
+    "a seed failed once, and passed when it ran again: see `explore --check-determinism`";
+
 /// The results of the seeds of a plan. It is displayed as what a pass shows.
 pub(crate) struct Replay {
     /// The result of the seed that stands for all, and its distance from the plan's own seed.
@@ -58,11 +62,13 @@ impl Replay {
 
             let mut replay = replay.lock().expect("no thread panicked");
             replay.shown = replay.shown.min((rank, offset));
-            replay.passed += usize::from(run.results.verdict == Verdict::Valid);
-            replay.unknown += usize::from(run.results.verdict == Verdict::Unknown);
+            replay.passed += usize::from(rank != Rank::Undecided);
+            replay.unknown += usize::from(rank == Rank::Undecided);
             rank == Rank::Failed
         };
         if !fails(&quiet) {
+            // Tests that share files or ports would disturb each other.
+            let jobs = if runner.sharing.has_reached_machine() { 1 } else { jobs };
             let mut others = (1..chance.needed).map(|offset| quiet.with_later_seed(offset.into()));
             with_threads(jobs, &fails, &|| !runner.is_stopped(), |trials| trials.run(&mut others));
         }

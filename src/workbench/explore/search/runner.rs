@@ -249,7 +249,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Takes the error that has stopped the search, if there is one. A signal is no error: the findings so far count.
-    pub(super) fn check_stopped(&self) -> io::Result<()> {
+    pub(crate) fn check_stopped(&self) -> io::Result<()> {
         let stopped = self.stopped.lock().expect("no thread panicked").take();
         stopped.filter(|_| interrupt::signal().is_none()).map_or(Ok(()), Err)
     }

@@ -153,11 +153,7 @@ mod tests {
 
     #[test]
     fn the_first_candidate_that_fails_is_chosen_if_later_ones_fail_too() {
-        let plan = |seed| Plan {
-            workload: &Echo,
-            settings: Settings { seed, ..Settings::default() },
-            operations: None,
-        };
+        let plan = |seed| Plan::new(&Echo, Settings { seed, ..Settings::default() }, None);
         // Each of the threads has a failing candidate before any of them ends.
         let barrier = Barrier::new(3);
         let still_fails = |plan: &Plan| {
