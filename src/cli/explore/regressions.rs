@@ -178,9 +178,12 @@ pub(super) fn save(
         print_note(&SHORT_FAULTS);
     }
     if let Some(Chance { needed, tried, failed }) = choice.plan.chance.filter(|chance| !chance.is_enough()) {
+        let result = match tried {
+            0 => "has run with no other seed".to_owned(),
+            _ => format!("failed in only {failed} of {tried} other seeds"),
+        };
         print_note(&format_args!(
-            "the saved plan failed in only {failed} of {tried} other seeds, so the maximum of {needed} seeds can miss its \
-             bug: also search again after a fix"
+            "the saved plan {result}, so the maximum of {needed} seeds can miss its bug: also search again after a fix"
         ));
     }
     write(folder, &choice.plan, &failure.signature)
@@ -189,13 +192,17 @@ pub(super) fn save(
 }
 
 fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
-    let (mut text, mut bare) = (Vec::new(), Vec::new());
-    plan.write(&mut text)?;
+    let text_with = |chance| {
+        let mut text = Vec::new();
+        Plan { chance, ..plan.clone() }.write(&mut text).map(|()| text)
+    };
     // The counts of seeds depend on the speed of the machine, so they make no second file for the same test.
-    Plan { chance: None, ..plan.clone() }.write(&mut bare)?;
-    let file = folder.join(file_name(plan.workload.name(), finding, &bare));
-    // A file that a user has edited stays. One that only lacks the seeds gets them.
-    if !file.exists() || (text != bare && fs::read(&file).is_ok_and(|old| old == bare)) {
+    let file = folder.join(file_name(plan.workload.name(), finding, &text_with(None)?));
+
+    // A file that a user has edited stays. One that only lacks a measurement gets it.
+    let unmeasured = [text_with(None)?, text_with(Some(Chance::new(0, 0)))?];
+    let text = text_with(plan.chance)?;
+    if !file.exists() || fs::read(&file).is_ok_and(|old| old != text && unmeasured.contains(&old)) {
         replace_file(&file, &String::from_utf8_lossy(&text)).map_err(with_path(&file))?;
     }
     Ok(file)

@@ -55,6 +55,7 @@ fn size(plan: &Plan) -> (Option<usize>, usize) {
 /// Makes the plan of a repetition the same test as the plan that it has repeated.
 fn inherit(origin: &mut Origin, given: &Origin) {
     origin.extent = origin.extent.max(given.extent);
+    origin.was_emptied |= given.was_emptied;
     origin.was_unknown |= given.was_unknown;
     origin.was_data_race |= given.was_data_race;
     origin.failed_task = given.failed_task.clone().or_else(|| origin.failed_task.take());
@@ -79,6 +80,7 @@ pub(crate) fn of_outcome(outcome: &Outcome, plan: &Plan) -> Origin {
         writer: plan.origin.writer,
         overrides_report: false,
         extent,
+        was_emptied: false,
         was_unknown: outcome.verdict == Status::Unknown && extent != Extent::Cut && plan.may_be_reduced(),
         // A repetition that passed has no finding, only the gap.
         was_data_race: finding.contains(DATA_RACE) || outcome.gaps.contains(&Gap::NoRaceDetector),

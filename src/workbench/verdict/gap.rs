@@ -169,7 +169,7 @@ impl Gaps {
         }
         gaps.extend(Self::of_settings(plan));
         // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.
-        if plan.operations.as_ref().is_some_and(Vec::is_empty) && !plan.origin.is_from_search() {
+        if plan.operations.as_ref().is_some_and(Vec::is_empty) && plan.origin.needs_operation() {
             gaps.add(Gap::EmptyPlan);
         }
         if plan.origin.extent == Extent::Shortened {

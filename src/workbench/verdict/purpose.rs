@@ -39,7 +39,7 @@ pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
     let (is_short, is_from_search) = (plan.is_short(), plan.origin.is_from_search());
     let started = || world.history().iter().filter(|invocation| !invocation.is_final);
     // The plan itself has a gap for this, which says more.
-    if planned_operations == 0 && !is_from_search {
+    if planned_operations == 0 && plan.origin.needs_operation() {
         return None;
     }
     if is_short && started().count() < planned_operations {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Where a plan comes from. The default is a whole test, or a plan that a user has written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
+#[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct Origin {
     /// The settings in a file show its writer, so the plans of a search need no newer format for it.
     #[serde(skip)]
@@ -13,6 +14,9 @@ pub(crate) struct Origin {
     #[serde(skip)]
     pub(crate) overrides_report: bool,
     pub(crate) extent: Extent,
+    /// Whether a reduction has removed all operations of a test. The plan then needs none, like that of a search.
+    #[serde(rename = "emptied", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_emptied: bool,
     /// Whether the verdict was unknown. The plan is then judged as strictly as any test, even if it is short.
     #[serde(rename = "unknown", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) was_unknown: bool,
@@ -60,5 +64,10 @@ impl Origin {
 
     pub(crate) fn is_from_search(&self) -> bool {
         self.writer == Writer::Search
+    }
+
+    /// Whether a plan without operations has a gap.
+    pub(crate) fn needs_operation(&self) -> bool {
+        !self.is_from_search() && !self.was_emptied
     }
 }

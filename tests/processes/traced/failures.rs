@@ -117,6 +117,15 @@ fn a_reduced_crash_in_a_final_read_needs_no_operation() {
 }
 
 #[test]
+fn a_crash_of_a_test_that_is_saved_without_operations_has_no_gap() {
+    let Some(root) = with_node("emptied") else { return };
+    run_in(&root, "test --sim -w broadcast --node-count 1 --seed 1 --bin ./node.py -- crash", 255);
+    run_in(&root, "explore --last --regressions saved --bin ./node.py -- crash", 1);
+    assert_eq!(read(&root.join("store/latest/plan.json"))["operations"], json!([]));
+    run_in(&root, "test --sim --strict --plan saved --bin ./node.py", 0);
+}
+
+#[test]
 fn a_file_for_results_replaces_no_program_and_no_plan() {
     let Some(root) = with_node("results") else { return };
     fs::write(root.join("plan.json"), r#"{"workload": "echo"}"#).unwrap();

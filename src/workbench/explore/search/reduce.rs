@@ -96,6 +96,8 @@ impl Reducer<'_> {
     fn reduce(&self) -> io::Result<Reduction> {
         let Self { runner, failure, .. } = *self;
         let mut shrunk = Box::new(self.shrink());
+        shrunk.plan.origin.was_emptied = shrunk.plan.operations.as_ref().is_some_and(Vec::is_empty)
+            && !shrunk.plan.origin.is_from_search();
         shrunk.plan.origin.was_data_race =
             failure.signature == Signature::Failure(&FailureKind::DataRace).to_string();
         let took = self.started.elapsed();

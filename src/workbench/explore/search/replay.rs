@@ -92,10 +92,12 @@ impl fmt::Display for Replay {
         if self.unknown > 0 {
             write!(f, " ({} more unknown)", self.unknown)?;
         }
-        match self.chance {
-            Chance { tried: 0, .. } => Ok(()),
-            Chance { tried, failed, .. } => write!(f, "; with the bug, {failed} of {tried} failed"),
+        let Chance { tried, failed, .. } = self.chance;
+        if tried > 0 {
+            let doubt = if self.chance.is_enough() { "" } else { ", so it can remain: also search again" };
+            write!(f, "; with the bug, {failed} of {tried} failed{doubt}")?;
         }
+        Ok(())
     }
 }
 
