@@ -150,7 +150,7 @@ fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
 
     let (seed, seconds) = (plan.settings.seed, took.as_secs_f64());
     let sizes = [
-        format!("seed {seed} fails; reduced in {seconds:.1} s and {tries} tests{remark}"),
+        format!("seed {seed} fails; reduced in {seconds:.1} s and {}{remark}", counted(tries, "test")),
         format!("  before: {before}"),
         format!("  after:  {after}"),
     ];

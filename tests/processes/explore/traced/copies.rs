@@ -16,6 +16,9 @@ const ONE_NODE: &str = "-w echo --node-count 1 --rate 5 --time-limit 6 --nemesis
 /// The starts of one node in the test that compares copies with new starts.
 const CHECK_STARTS: usize = 2;
 
+/// The further seeds that show that a failure needs no chance. Each has its own start.
+const MEASURED_STARTS: usize = 12;
+
 struct Search {
     folder: PathBuf,
     status: Option<i32>,
@@ -209,7 +212,7 @@ fn the_plan_of_a_failure_has_the_start_seed_and_repeats_the_test() {
     let Some(search) = explore_python("bug", "", 1) else { return };
     let report = search.folder.join("store/latest").canonicalize().unwrap();
     assert!(read_json(&report.join("plan.json"))["start_seed"].is_u64());
-    assert!(search.starts < 10, "{} starts: {}", search.starts, search.output);
+    assert!(search.starts < 10 + MEASURED_STARTS, "{} starts: {}", search.starts, search.output);
     assert!(fs::read_to_string(report.join("node-logs/n0.log")).unwrap().starts_with("started\n"));
 
     let repeat = |options: &[&str]| {
