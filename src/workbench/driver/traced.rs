@@ -281,7 +281,7 @@ impl Test<'_> {
 
     /// Runs the test to its end. An error ends it early.
     fn drive(&mut self, world: &mut World, each_turn: &mut dyn FnMut(&World, Instant)) -> io::Result<()> {
-        while !world.is_over() {
+        while !self.is_over(world) {
             for command in world.take_commands() {
                 self.apply(command, world)?;
             }
@@ -290,7 +290,7 @@ impl Test<'_> {
             if let Some(node) = self.settle(world)? {
                 world.note_polling(node, self.now);
             }
-            if world.is_over() {
+            if self.is_over(world) {
                 break;
             }
 
@@ -313,9 +313,14 @@ impl Test<'_> {
             self.now = next;
             self.tracer.advance(self.now);
             world.handle_timeout(self.now);
+            self.flood.check_timeouts(world);
             self.trap.run_now_and_then(|| each_turn(world, self.now));
         }
         Ok(())
+    }
+
+    fn is_over(&self, world: &World) -> bool {
+        world.is_over() && !self.flood.is_undecided(world)
     }
 
     fn count_busy_time(&self, world: &mut World, until: Instant) {
@@ -443,7 +448,7 @@ impl Test<'_> {
         if !lacks_responses(world) && world.refused_writes().is_empty() {
             return Ok(());
         }
-        self.flood.fail_for_chain_or_loop(world);
+        self.flood.explain_missing_responses(world);
 
         // The last step of time may have ended waits.
         for number in world.settings().node_numbers() {

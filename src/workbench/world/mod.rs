@@ -205,6 +205,21 @@ impl World {
         &mut self.cluster
     }
 
+    /// Whether a client waits for a response, also to `init` or the setup request.
+    pub(crate) fn awaits_response(&self) -> bool {
+        self.cluster.pending_inits > 0 || self.clients.await_response()
+    }
+
+    /// The time for which a client waits for a response.
+    pub(crate) const fn client_timeout(&self) -> Duration {
+        self.clients.timeout
+    }
+
+    /// The number of requests that have timed out.
+    pub(crate) const fn timeouts(&self) -> u64 {
+        self.clients.unexpected.timeouts
+    }
+
     /// Handles a line that a node wrote.
     pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
         let Self { cluster, clients, .. } = self;

@@ -256,6 +256,10 @@ impl Clients {
         self.phase == Phase::Done
     }
 
+    pub(crate) fn await_response(&self) -> bool {
+        !self.unprepared.is_empty() || self.workers.iter().any(|worker| worker.pending.is_some())
+    }
+
     pub(crate) fn are_running(&self) -> bool {
         self.phase == Phase::Running
     }

@@ -13,12 +13,15 @@ pub(crate) struct Unexpected {
     pub(crate) repeated: UnexpectedReplies,
     /// Responses that match no request.
     pub(crate) stray: UnexpectedReplies,
+    /// The number of all requests that timed out.
+    pub(crate) timeouts: u64,
     /// Requests that timed out and still have no response, by client and `msg_id`.
     timed_out: BTreeSet<(usize, u64)>,
 }
 
 impl Unexpected {
     pub(super) fn note_timeout(&mut self, client: usize, msg_id: u64) {
+        self.timeouts += 1;
         self.timed_out.insert((client, msg_id));
     }
 
