@@ -22,6 +22,13 @@ pub struct CountedOperation<'a> {
     pub is_final: bool,
 }
 
+impl CountedOperation<'_> {
+    /// Maelstrom has no such operations, so they do not count for the availability.
+    pub(crate) fn is_final_transaction(&self) -> bool {
+        self.is_final && self.kind == "txn"
+    }
+}
+
 /// The reason why an operation can end without success on a correct node.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +78,8 @@ pub struct Stats {
     pub availability: Availability,
     /// Whether the availability was reached.
     pub is_available: bool,
+    /// The counts of the operations to which the availability applies.
+    pub(crate) required: Counts,
 }
 
 /// Number of operations by result, with their rate and latencies.
@@ -111,14 +120,19 @@ pub fn check(operations: &[CountedOperation<'_>], availability: Availability) ->
         kinds.insert(kind.to_owned(), counts);
     }
 
+    let required = if operations.iter().any(CountedOperation::is_final_transaction) {
+        Counts::of(operations.iter().filter(|operation| !operation.is_final_transaction()), duration)
+    } else {
+        all
+    };
     let is_available = match availability {
         Availability::None => true,
-        Availability::Total => all.ok == all.total(),
-        Availability::AtLeast(fraction) => all.ok_fraction() >= fraction,
+        Availability::Total => required.ok == required.total(),
+        Availability::AtLeast(fraction) => required.ok_fraction() >= fraction,
     };
     let worst = without_success.values().copied().max().unwrap_or(Verdict::Valid);
     let verdict = if is_available { worst } else { Verdict::Invalid };
-    Stats { verdict, all, kinds, without_success, availability, is_available }
+    Stats { verdict, all, kinds, without_success, availability, is_available, required }
 }
 
 /// The time from the first request to the last response, without the final phase.
@@ -211,9 +225,9 @@ impl Stats {
         };
         Some(format!(
             "{} of {} succeeded ({:.2} %), expected {expected}",
-            thousands(self.all.ok),
-            counted(self.all.total(), "operation"),
-            100.0 * self.all.ok_fraction()
+            thousands(self.required.ok),
+            counted(self.required.total(), "operation"),
+            100.0 * self.required.ok_fraction()
         ))
     }
 }

@@ -275,7 +275,7 @@ fn figures(report: &Report<'_>, status: Status) -> Map<String, Value> {
         "experiment": results.experiment,
         "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
         "stats": stats_json(&results.stats),
-        "availability": {"valid": results.stats.is_available, "ok_fraction": results.stats.all.ok_fraction()},
+        "availability": {"valid": results.stats.is_available, "ok_fraction": results.stats.required.ok_fraction()},
         "messages": {
             "clients": traffic_json(results.clients),
             "servers": traffic_json(results.servers),

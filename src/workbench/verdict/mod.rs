@@ -362,7 +362,7 @@ fn count_operations(
 
     // The length of the final phase must not decide the verdict, so only the usual attempts count.
     let final_conflicts = operations.iter_mut().filter(|operation| {
-        operation.is_final && operation.kind == "txn" && operation.excuse == Some(Excuse::State)
+        operation.is_final_transaction() && operation.excuse == Some(Excuse::State)
     });
     for retry in final_conflicts.skip(settings.workers * FINAL_ATTEMPTS as usize) {
         retry.excuse = Some(Excuse::Retry);

@@ -6,7 +6,6 @@ use super::reads_and_writes::FINAL_PHASE;
 use super::transactions::{KEYS, TXN};
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
-use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
@@ -15,7 +14,7 @@ use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
 const FINAL_READS: usize = 8;
 
 /// Attempts of a final transaction. It gets more while its keys or its node are unread, unless a failure
-/// [limits them](TransactionGenerator::limits_attempts).
+/// [limits them](limits_attempts).
 pub(crate) const FINAL_ATTEMPTS: u32 = 3;
 
 /// How long an idle client waits before it looks for a final read again.
@@ -36,7 +35,6 @@ pub(super) struct TransactionGenerator {
     write: &'static str,
     max_length: usize,
     keys: KeyPool,
-    requires_availability: bool,
     /// The final reads that have not succeeded and are not in progress. `None` before the final phase.
     queued_reads: Option<Vec<FinalRead>>,
     readers: Vec<Reader>,
@@ -81,25 +79,12 @@ impl TransactionGenerator {
             write,
             max_length: settings.max_txn_length.max(1),
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), writes_max),
-            requires_availability: settings.availability != Availability::None,
             queued_reads: None,
             readers: vec![Reader::default(); settings.workers],
             has_result: vec![false; settings.nodes.max(1)],
             takes_turns: false,
             turns_end: None,
         }
-    }
-
-    /// Whether a failure uses up an attempt: further ones would lower the availability, or get the same error.
-    const fn limits_attempts(&self, failed: &Invocation) -> bool {
-        self.requires_availability
-            || matches!(
-                failed.error,
-                Some(
-                    ErrorKind::Malformed
-                        | ErrorKind::Code(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)
-                )
-            )
     }
 
     const fn node_of(&self, client: usize) -> usize {
@@ -147,6 +132,14 @@ impl TransactionGenerator {
     }
 }
 
+/// Whether a failure uses up an attempt, because further ones would get the same error.
+const fn limits_attempts(failed: &Invocation) -> bool {
+    matches!(
+        failed.error,
+        Some(ErrorKind::Malformed | ErrorKind::Code(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST))
+    )
+}
+
 fn read(key: i64) -> Data {
     Data::List(vec!["r".into(), key.into(), Data::Null])
 }
@@ -173,7 +166,7 @@ impl Generator for TransactionGenerator {
             return;
         }
 
-        let (node, failures) = (self.node_of(client), u32::from(self.limits_attempts(invocation)));
+        let (node, failures) = (self.node_of(client), u32::from(limits_attempts(invocation)));
         let reader = &mut self.readers[client];
         let read = reader.read.take();
         reader.began = None;
@@ -185,7 +178,7 @@ impl Generator for TransactionGenerator {
         }
 
         self.takes_turns |= matches!(invocation.outcome, Outcome::Fail(_));
-        // No backoff is needed after a timeout.
+        // After a timeout, each client has a random pause anyway.
         reader.must_pause = !matches!(invocation.outcome, Outcome::Silence { .. });
         match read {
             Some(read) if read.failures + failures < FINAL_ATTEMPTS => {

@@ -3,10 +3,14 @@
 use super::schedule::TICK;
 use super::{ClientEvent, Clients, Cluster, Phase, Worker};
 use crate::time::Duration;
+use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{FinalStep, GeneratorContext, reads_after_probes};
 
 /// The final reads that follow the probes end after this time without a success. A long test has many keys.
 const FINAL_READS_MAX: Duration = Duration::from_secs(60);
+
+/// Mean pause between two final transactions of a client. It is short, so that all nodes get a part of the keys.
+const TRANSACTION_PAUSE: Duration = Duration::from_micros(200);
 
 impl Clients {
     /// Ends the operations and the faults.
@@ -54,8 +58,30 @@ impl Clients {
         let time_limit = self.settings.stretched(self.workload.final_phase().unwrap_or(FINAL_READS_MAX));
         cluster.schedule(cluster.now + time_limit, ClientEvent::FinalTimeLimit);
 
-        for worker in 0..self.workers.len() {
-            self.take_final_step(cluster, worker);
+        if self.has_transactions() {
+            for (worker, start) in self.pauses.starts(self.workers.len(), TRANSACTION_PAUSE).into_iter().enumerate() {
+                cluster.schedule(cluster.now + start, ClientEvent::FinalStep(worker));
+            }
+        } else {
+            for worker in 0..self.workers.len() {
+                self.take_final_step(cluster, worker);
+            }
+        }
+    }
+
+    fn has_transactions(&self) -> bool {
+        matches!(self.workload.properties().form, Form::Transactions)
+    }
+
+    /// The time from the end of a worker's final operation to its next step. Maelstrom's own final reads have no pauses.
+    pub(super) fn final_pause(&mut self, worker: usize) -> Duration {
+        let has_timed_out = self.probes.has_timed_out(self.workers[worker].node);
+        if has_timed_out && (self.has_transactions() || reads_after_probes(self.workload, &self.settings)) {
+            self.pauses.around(self.timeout / 4)
+        } else if self.has_transactions() {
+            self.pauses.around(TRANSACTION_PAUSE)
+        } else {
+            TICK
         }
     }
 
@@ -119,8 +145,10 @@ impl Clients {
 
         let first_worker = |node: usize| self.workers.iter().position(|worker| worker.node == node);
         self.probes.start(first_worker);
-        for worker in self.probes.workers() {
-            cluster.schedule(cluster.now + delay, ClientEvent::Probe(worker));
+        // A node gets only a few probes, so even the first ones must not collide.
+        let starts = self.pauses.starts(self.probes.workers().count(), self.timeout / 2);
+        for (worker, start) in self.probes.workers().zip(starts) {
+            cluster.schedule(cluster.now + delay + start, ClientEvent::Probe(worker));
         }
         self.end_if_probed(cluster);
     }

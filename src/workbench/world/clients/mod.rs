@@ -4,6 +4,7 @@ mod ending;
 mod joining;
 mod last_write;
 mod operations;
+mod pauses;
 mod probes;
 mod progress;
 mod requests;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 
 pub(crate) use self::operations::Operations;
+use self::pauses::Pauses;
 pub(crate) use self::probes::{Probes, Progress, is_served};
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
@@ -55,6 +57,7 @@ pub(crate) struct Clients {
     /// Buffer for requests.
     request_body: RequestBody,
     schedule: Schedule,
+    pauses: Pauses,
     /// The number of generated operations that have become due.
     due: usize,
     /// The worker of each such operation that waits for a message, at most one for each node.
@@ -196,6 +199,7 @@ impl Clients {
             request_body,
             schedule: Schedule::new(Rng::with_seed(!settings.seed), script),
             operations: Operations::new(Rng::with_seed(settings.seed), workload.generator(&settings)),
+            pauses: Pauses::new(settings.seed),
             due: 0,
             joining: BTreeMap::new(),
             unexpected: Unexpected::default(),

@@ -8,7 +8,10 @@ use crate::workbench::workload::{GeneratorContext, reads_after_probes};
 /// Time without faults after which a node has to serve requests. A high latency extends it.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Minimum time between two probes of a node. Later, it is a quarter of the time since the first probe.
+/// The first probes of all nodes begin within about this time. It is short, because it lengthens each test of a search.
+const FIRST_PROBES: Duration = Duration::from_millis(20);
+
+/// Mean time between two probes of a node. Later, it is a quarter of the time since the first probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 /// Returns the pause before the next probe, this long after the first one.
@@ -52,20 +55,23 @@ impl Clients {
             has_one_served: served_after.contains(&true),
             refusals: Vec::new(),
         };
-        for worker in workers {
-            cluster.schedule(cluster.now + PROBE_PAUSE, ClientEvent::Probe(worker));
+        for (worker, start) in workers.zip(self.pauses.starts(self.progress.waiting.len(), FIRST_PROBES)) {
+            cluster.schedule(cluster.now + PROBE_PAUSE + start, ClientEvent::Probe(worker));
         }
         self.progress.waiting.is_empty()
     }
 
     /// The time from the end of a worker's probe to its next step.
-    pub(super) fn probe_pause(&self, worker: usize, now: Instant) -> Duration {
+    pub(super) fn probe_pause(&mut self, worker: usize, now: Instant) -> Duration {
+        if self.probes.will_repeat(worker, self.workers[worker].node) {
+            return self.pauses.around(PROBE_PAUSE);
+        }
         let probe =
             self.progress.waiting.iter().find_map(|&(other, probe)| probe.filter(|_| other == worker));
         if probe.is_none_or(|probe| is_served(&self.operations.history[probe])) {
             return Duration::ZERO;
         }
-        pause_after(now - self.progress.started)
+        self.pauses.around(pause_after(now - self.progress.started))
     }
 
     /// Sends another probe, unless the node has served one or its time is over. Returns whether all nodes are done.

@@ -162,7 +162,7 @@ impl Clients {
             // The final phase ended while the worker waited for a response.
             Phase::Final if self.workers[worker].is_done => self.end_phase_if_idle(cluster),
             Phase::Final => {
-                cluster.schedule(now + TICK, ClientEvent::FinalStep(worker));
+                cluster.schedule(now + self.final_pause(worker), ClientEvent::FinalStep(worker));
             }
             Phase::Probing => {
                 cluster.schedule(now + self.probe_pause(worker, now).max(TICK), ClientEvent::Probe(worker));
