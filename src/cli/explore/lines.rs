@@ -112,9 +112,10 @@ pub(super) fn failures(findings: &Findings) -> Vec<String> {
 /// Lists the reasons why seeds are unknown, the most frequent first.
 pub(super) fn unknown(unknown: &UnknownSeeds) -> Vec<String> {
     let mut lines = Vec::new();
-    for UnknownGroup { count, seed, reason, references, .. } in unknown.by_frequency() {
+    for UnknownGroup { count, seed, reason, latency, references, .. } in unknown.by_frequency() {
         let like = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
         lines.push(format!("  unknown: seed {seed}{like}: {reason}"));
+        lines.extend(latency.iter().map(|latency| format!("    {latency}")));
         lines.extend(below_entry(references));
     }
     if unknown.unlisted() > 0 {

@@ -67,6 +67,7 @@ pub(super) struct Output<'a> {
     pub(super) last: Option<&'a RecordedTest>,
     /// Whether its test has failed in another way, as after a typo. Its reports then do not replace that failure.
     has_other_failure: AtomicBool,
+    draws_latency: bool,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,
     /// When the file of `--summary` was last written.
@@ -93,6 +94,7 @@ impl<'a> Output<'a> {
             args: &search.args,
             last: search.last.as_ref(),
             has_other_failure: AtomicBool::default(),
+            draws_latency: seeds.swarm.drawn.latency,
             line,
             program,
             subject,
@@ -112,6 +114,11 @@ impl<'a> Output<'a> {
             seed => format!("seed {seed} is at {}; ", Seconds(world.now())),
         };
         self.progress.set_prefix(world.map(text).unwrap_or_default());
+    }
+
+    /// Returns the line about the latency of a test, if the user has not chosen it. A reduction removes a needless one.
+    pub(super) fn drawn_latency(&self, run: &Run) -> Option<String> {
+        if self.draws_latency { run.world.settings().latency.describe_drawn() } else { None }
     }
 
     pub(super) fn help(&self) -> Option<String> {

@@ -62,6 +62,7 @@ pub(super) fn reduce_and_print(
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
+                screen.group(Rank::Always, output.drawn_latency(&run), 1);
                 if let Some(note) = note {
                     screen.paragraph("note", note);
                 }
@@ -70,6 +71,7 @@ pub(super) fn reduce_and_print(
                 }
             } else {
                 print_text(args, &describe(&failure.plan, &shrunk, took))?;
+                print_latency(output, &run)?;
                 if let Some(note) = note {
                     print_line(args, &format!("  {note}"))?;
                 }
@@ -87,6 +89,7 @@ pub(super) fn reduce_and_print(
             let line =
                 format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
             print_line(args, &line)?;
+            print_latency(output, &run)?;
             output.report(&run, Size::Unreduced(original))?
         }
         Reduction::Interrupted(smallest) => {
@@ -106,6 +109,10 @@ pub(super) fn reduce_and_print(
     failures.set_references(&failure.signature, references);
     print_text(args, &summary)?;
     Ok(Verdict::Invalid)
+}
+
+fn print_latency(output: &Output<'_>, run: &Run) -> io::Result<()> {
+    output.drawn_latency(run).map_or(Ok(()), |latency| print_line(output.args, &format!("  {latency}")))
 }
 
 /// Adds how far a plan was reduced, and the steps of a small test or else its faults.

@@ -62,6 +62,13 @@ impl Latency {
         Self { mean, spread: Distribution::Constant }
     }
 
+    /// Describes the latency for a seed that has drawn it. Returns `None` if it is no longer than the local one.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn describe_drawn(self) -> Option<String> {
+        let (millis, spread) = (self.mean.as_micros() / 1_000, self.spread.name());
+        (millis > 0).then(|| format!("latency: {millis} ms ({spread}), drawn by the seed; --latency sets it"))
+    }
+
     pub(crate) const fn times(&self, count: u64) -> Duration {
         Duration::from_micros(self.mean.as_micros().saturating_mul(count))
     }

@@ -286,7 +286,8 @@ impl<'a, O: Observer> Search<'a, O> {
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());
         if is_new_unknown {
-            state.findings.unknown.set_references(seed, references.clone());
+            let latency = if self.seeds.swarm.drawn.latency { tried.settings.latency.describe_drawn() } else { None };
+            state.findings.unknown.describe(seed, references.clone(), latency);
         }
         let new_kind = kind.filter(|_| rank == Some(1));
         if let Some(kind) = &new_kind {

@@ -44,6 +44,9 @@ pub(crate) struct UnknownGroup {
     /// See [`cause`]. The summaries of released versions lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cause: Option<String>,
+    /// The line about the latency of that seed, if it has drawn a long one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) latency: Option<String>,
     #[serde(flatten)]
     pub(crate) references: References,
 }
@@ -114,6 +117,7 @@ impl UnknownSeeds {
             seed,
             reason,
             cause: Some(cause),
+            latency: None,
             references: References::default(),
         })
     }
@@ -140,10 +144,11 @@ impl UnknownSeeds {
         }
     }
 
-    /// Sets the references of the group that this seed has started.
-    pub(super) fn set_references(&mut self, seed: u64, references: References) {
+    /// Sets the references and the latency of the group that this seed has started.
+    pub(super) fn describe(&mut self, seed: u64, references: References, latency: Option<String>) {
         if let Some(group) = self.groups.iter_mut().find(|group| group.seed == seed) {
             group.references = references;
+            group.latency = latency;
         }
     }
 
@@ -312,6 +317,7 @@ mod tests {
             seed: 0,
             reason: String::new(),
             cause: Some(cause_of_lack(&["cas".to_owned()])),
+            latency: None,
             references: References::default(),
         });
         assert!(unknown.are_too_many(7));
