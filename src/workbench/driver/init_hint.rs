@@ -29,6 +29,10 @@ impl Written {
         }
     }
 
+    pub(super) const fn has_line(&self) -> bool {
+        self.whole_lines > 0
+    }
+
     /// Describes what a node did instead of responding to `init`. `unread` is the number of unread bytes in its stdin.
     pub(super) fn hint(&self, world: &World, node: usize, elapsed: Duration, unread: u64) -> Option<String> {
         if !is_late(world, node, elapsed) {

@@ -496,7 +496,9 @@ impl Process {
         self.is_idle = ran + waited < IDLE_MAX && !load.is_stopped;
 
         let lacks_processor = waited > IDLE_MAX;
-        let is_slow = lacks_processor || (!world.is_probing() && self.has_unread_input(world));
+        // A node that writes during its `init` has started. It has chosen not to read the messages of its peers.
+        let is_in_init = world.awaits_init(self.node) && self.written.has_line();
+        let is_slow = lacks_processor || (!world.is_probing() && !is_in_init && self.has_unread_input(world));
         world.note_slow(self.node, is_slow);
 
         if self.hint.is_none() {

@@ -100,6 +100,8 @@ pub struct Nemesis {
     busiest: usize,
     /// Maximum time before the first random fault of each kind, and maximum duration of that fault.
     first_max: Duration,
+    /// Whether the first random partition begins with the first request, as it mostly does in Maelstrom.
+    starts_partitioned: bool,
     sources: Vec<Source>,
     /// Faults so far, the earliest first.
     pub windows: Vec<Window>,
@@ -118,6 +120,8 @@ struct Source {
     open: Option<usize>,
     /// How often [`next_delay`](Nemesis::next_delay) was called. Call 1 is for the start of the first fault, call 2 for its end.
     delays: u32,
+    /// How long before its drawn time the active fault has begun. It still ends at its drawn time.
+    head_start: Duration,
     pace: Option<Pace>,
     rng: Rng,
 }
@@ -128,7 +132,7 @@ impl Source {
         let SearchOptions { varies_pace, scenario, time_scale, .. } = settings.search;
         let pace =
             varies_pace.then(|| Pace::draw(fault, scenario, settings.time_limit, time_scale, &mut rng));
-        Self { fault, planned: None, open: None, delays: 0, pace, rng }
+        Self { fault, planned: None, open: None, delays: 0, head_start: Duration::ZERO, pace, rng }
     }
 
     /// A planned fault draws no random numbers.
@@ -138,6 +142,7 @@ impl Source {
             planned: Some(planned),
             open: None,
             delays: 0,
+            head_start: Duration::ZERO,
             pace: None,
             rng: Rng::with_seed(0),
         }
@@ -175,6 +180,8 @@ impl Nemesis {
             sent: vec![0; settings.node_numbers().end],
             busiest: settings.first_node,
             first_max: (interval + interval).min(Duration::from_micros(time_limit.as_micros() / 3)),
+            // The first seed of a task is odd, and in real time it is the only one.
+            starts_partitioned: settings.seed % 2 == 1,
             sources,
             windows: Vec::new(),
             skipped,
@@ -190,7 +197,7 @@ impl Nemesis {
     /// faults after the first one, the time is uniform from 0 to twice the interval, as in Maelstrom.
     pub fn next_delay(&mut self, source: usize) -> Option<Duration> {
         let is_postponed = self.is_first_fault_postponed(source);
-        let Source { fault, planned, open, delays, pace, rng, .. } = &mut self.sources[source];
+        let Source { fault, planned, open, delays, head_start, pace, rng } = &mut self.sources[source];
         if is_postponed {
             return Some(RETRY_DELAY);
         }
@@ -215,12 +222,17 @@ impl Nemesis {
 
         let first_max = self.first_max.as_micros();
         let max = (self.interval + self.interval).as_micros();
-        Some(Duration::from_micros(match delays {
+        let delay = Duration::from_micros(match delays {
             1 => rng.u64(0..=first_max),
             // A very short fault would have no effect.
             2 => rng.u64(first_max / 4..=first_max).max(1),
             _ => rng.u64(1..=max.max(1)),
-        }))
+        });
+        if *delays == 1 && *fault == Fault::Partition && self.starts_partitioned {
+            *head_start = delay - self.options.pause_after_init;
+            return Some(Duration::ZERO);
+        }
+        Some(delay + std::mem::take(head_start))
     }
 
     /// Whether the first random kill or pause of a source was due, and no node was free for it.
