@@ -221,13 +221,7 @@ impl Attempt<'_> {
         if test.has_seeds_of_plan {
             graded.seeds = Vec::from_iter(outcome.seed);
         }
-        let refusal = outcome.gaps.iter().find(|gap| gap.is_wrong_refusal());
-        graded.gaps.extend(refusal.map(|gap| gap.in_seed(outcome.seed.unwrap_or(seed), None)));
-        if graded.seeds.len() == 1 {
-            graded.gaps.extend(outcome.gaps.clone());
-        }
-        // A fault that has an effect in one test has been tested. A wrong refusal in one test is enough.
-        graded.gaps.retain(|gap| gap.is_wrong_refusal() || outcome.gaps.contains(gap));
+        graded.gaps.add_test(&outcome.gaps, outcome.seed.unwrap_or(seed), graded.seeds.len() == 1);
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

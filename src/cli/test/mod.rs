@@ -76,14 +76,7 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
         if status != 0 {
             return Ok(status);
         }
-        let mut gaps = job.gaps(runner.line);
-        // The conclusion names the first two, and each test has printed the last ones.
-        gaps.retain(|gap| match gap {
-            Gap::ChangedTask(_) => false,
-            Gap::OwnNode => runner.screen().is_none(),
-            _ => !gap.is_of_run(),
-        });
-        runner.show(&gaps.lines().collect())?;
+        runner.show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
         runner.show(&conclusion(job, exercise))?;
     }
     Ok(0)

@@ -27,7 +27,7 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap::{Gap, Gaps, Place};
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::verdict::{Results, certain};
 use crate::workbench::world::World;
@@ -248,14 +248,12 @@ impl<'a> Runner<'a> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
-        // Maelstrom passes a test with a wrong refusal, so a script gets the same line.
-        let is_weak_plan = |gap: &Gap| gap.is_of_run() && !gap.is_wrong_refusal();
         // A task can require more than a valid test, and has its own last line.
         if job.task.is_none()
             && !outcome
                 .gaps
                 .iter()
-                .any(|gap| is_weak_plan(gap) || self.args.output.strict || self.screen().is_some())
+                .any(|gap| gap.place() == Place::LastLine || self.args.output.strict || self.screen().is_some())
         {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }

@@ -119,10 +119,7 @@ impl Graded<'_> {
             return None;
         }
         let crossing = self.test.as_ref().and_then(|test| test.crossing.clone());
-        let gap = self
-            .gaps
-            .iter()
-            .find(|gap| matches!(gap, Gap::ProgramOnPath { .. } | Gap::WrongRefusal(_) | Gap::Recorded(_)));
+        let gap = self.gaps.iter().find(|gap| gap.is_of_program());
         crossing.or_else(|| gap.map(Gap::to_string))
     }
 

@@ -1,6 +1,6 @@
 //! The reasons why a pass shows little. They are found before a report is written, and each output prints them.
 
-use std::fmt;
+use std::{fmt, mem};
 
 use serde::{Deserialize, Serialize};
 
@@ -58,6 +58,32 @@ pub(crate) enum Gap {
     Recorded(String),
 }
 
+/// When a task with several tests has a gap.
+#[derive(Clone, Copy)]
+enum Rule {
+    /// One test without the gap has covered what the others lack.
+    AllTests,
+    /// The gap is something that a node did. The first test that shows it stands for all.
+    AnyTest,
+}
+
+/// Where a command prints a gap.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// The heading on a terminal implies it. In a pipe, it follows the tests.
+    Heading,
+    /// With the test that has shown it. Maelstrom's last line stays, because scripts read it.
+    Test,
+    /// With that test, in place of Maelstrom's last line.
+    LastLine,
+    /// Once, after the last test of a task.
+    AfterTests,
+    /// After the tests, and in the row of a submission.
+    Submission,
+    /// In the last line of a task.
+    Conclusion,
+}
+
 impl Gap {
     /// Returns the gap that the error responses of a valid history show, or the note that it is unknown.
     pub(super) fn of_refusals(
@@ -72,21 +98,55 @@ impl Gap {
         Ok(lin_kv::refusals::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
     }
 
-    /// Adds the seed and the report to a wrong refusal, for an output that covers several tests.
+    /// Returns when several tests have the gap, and where a command prints it.
+    const fn handling(&self) -> (Rule, Place) {
+        match self {
+            Self::OwnNode => (Rule::AllTests, Place::Heading),
+            Self::ChangedTask(_) => (Rule::AllTests, Place::Conclusion),
+            Self::SkippedBuild
+            | Self::SkippedPlans { .. }
+            | Self::UnknownPlan(_)
+            | Self::NoRaceDetector
+            | Self::MissingSeeds
+            | Self::UncheckedConversation
+            | Self::NoOperation
+            | Self::FewClients
+            | Self::LateFault => (Rule::AllTests, Place::AfterTests),
+            Self::ProgramOnPath { .. } | Self::Recorded(_) => (Rule::AllTests, Place::Submission),
+            Self::EmptyPlan
+            | Self::ShortenedPlan
+            | Self::UnstartedOperation
+            | Self::NoSuccess
+            | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
+            Self::WrongRefusal(_) => (Rule::AnyTest, Place::Test),
+        }
+    }
+
+    pub(crate) const fn place(&self) -> Place {
+        self.handling().1
+    }
+
+    const fn needs_one_test(&self) -> bool {
+        matches!(self.handling().0, Rule::AnyTest)
+    }
+
+    /// Adds the seed and the report to the gap of one test, for an output that covers several tests.
     pub(crate) fn in_seed(&self, seed: u64, report: Option<&str>) -> Self {
-        let Self::WrongRefusal(description) = self else { return self.clone() };
         let report = report.map(|page| format!("; report: {page}")).unwrap_or_default();
-        Self::WrongRefusal(format!("in seed {seed}, {description}{report}"))
+        self.with_description(|description| format!("in seed {seed}, {description}{report}"))
     }
 
-    /// Adds the file of a saved plan to a wrong refusal.
+    /// Adds the file of a saved plan to the gap of one test.
     pub(crate) fn in_plan(&self, file: &str) -> Self {
-        let Self::WrongRefusal(description) = self else { return self.clone() };
-        Self::WrongRefusal(format!("in the saved plan {file}, {description}"))
+        self.with_description(|description| format!("in the saved plan {file}, {description}"))
     }
 
-    pub(crate) const fn is_wrong_refusal(&self) -> bool {
-        matches!(self, Self::WrongRefusal(_))
+    fn with_description(&self, extend: impl FnOnce(&str) -> String) -> Self {
+        let mut gap = self.clone();
+        if let Self::WrongRefusal(description) = &mut gap {
+            *description = extend(description);
+        }
+        gap
     }
 
     /// Returns the sentence with its label.
@@ -96,15 +156,12 @@ impl Gap {
 
     /// Whether only the run of a plan shows the gap, and not its flags.
     pub(crate) const fn is_of_run(&self) -> bool {
-        matches!(
-            self,
-            Self::EmptyPlan
-                | Self::ShortenedPlan
-                | Self::UnstartedOperation
-                | Self::NoSuccess
-                | Self::IdleFault { .. }
-                | Self::WrongRefusal(_)
-        )
+        matches!(self.place(), Place::Test | Place::LastLine)
+    }
+
+    /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
+    pub(crate) const fn is_of_program(&self) -> bool {
+        matches!(self.place(), Place::Test | Place::Submission)
     }
 }
 
@@ -156,7 +213,7 @@ impl From<Gap> for String {
     }
 }
 
-/// Distinct gaps, in the order in which they were found. The first wrong refusal stands for all.
+/// Distinct gaps, in the order in which they were found.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Gaps(Vec<Gap>);
 
@@ -201,11 +258,27 @@ impl Gaps {
         }
     }
 
-    /// Whether a gap is among these, also as a recorded one, or as another wrong refusal.
+    /// Whether a gap is among these, also as a recorded one, or from another test.
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
         let sentence = gap.to_string();
         self.iter().any(|other| {
-            other.to_string() == sentence || (other.is_wrong_refusal() && gap.is_wrong_refusal())
+            other.to_string() == sentence || (gap.needs_one_test() && mem::discriminant(other) == mem::discriminant(gap))
+        })
+    }
+
+    /// Combines the gaps of a task so far with those of its next test, by the [`Rule`] of each gap.
+    pub(crate) fn add_test(&mut self, test: &Self, seed: u64, is_first: bool) {
+        self.retain(|gap| gap.needs_one_test() || test.contains(gap));
+        let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
+        self.extend(added.map(|gap| gap.in_seed(seed, None)));
+    }
+
+    /// Returns the gaps that follow the tests of a task.
+    pub(crate) fn after_tests(&self, is_terminal: bool) -> impl Iterator<Item = &Gap> {
+        self.iter().filter(move |gap| match gap.place() {
+            Place::AfterTests | Place::Submission => true,
+            Place::Heading => !is_terminal,
+            Place::Test | Place::LastLine | Place::Conclusion => false,
         })
     }
 
