@@ -17,7 +17,7 @@ use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::{effects, purpose};
+use crate::workbench::verdict::{Results, effects, purpose, unobserved_effect};
 use crate::workbench::workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -134,10 +134,20 @@ impl<'a> Job<'a> {
     pub(in crate::cli) fn gaps_of_run(&self, world: &World) -> Gaps {
         let mut gaps = Gaps::default();
         gaps.extend(purpose::gap_of_run(world, &self.plan));
+        gaps.extend(Gap::of_late_response(world));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.flags.has("--graded") && !allows_idle_faults {
             let is_from_search = self.plan.origin.is_from_search();
             gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
+        }
+        gaps
+    }
+
+    /// Returns a gap for each effect that a passed test has not shown. A reduced plan has only what its failure needs.
+    pub(in crate::cli) fn unobserved(&self, results: &Results) -> Gaps {
+        let mut gaps = Gaps::default();
+        if !self.plan.may_be_reduced() {
+            gaps.extend(results.notes.iter().filter_map(|note| unobserved_effect(note)).map(Gap::Unobserved));
         }
         gaps
     }

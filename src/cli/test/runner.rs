@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use std::{fs, io};
+use std::{fs, io, mem};
 
 use super::progress::Progress;
 use super::seeds;
@@ -48,6 +48,8 @@ pub(super) struct Runner<'a> {
     pub(super) cases: Vec<Case>,
     /// The gaps of each passed test that has some.
     pub(super) gaps: Vec<Gaps>,
+    /// The effects that no test of the running job has shown so far.
+    unobserved: Gaps,
 }
 
 /// A test that has ended.
@@ -62,7 +64,7 @@ struct Ended {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), gaps: Vec::new() }
+        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), gaps: Vec::new(), unobserved: Gaps::default() }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -76,6 +78,7 @@ impl<'a> Runner<'a> {
             self.show(&self.heading(job, job.plan.settings.seed, job.count))?;
         }
         let mut has_shown_notes = false;
+        let mut shown_gaps = Gaps::default();
         for plan in job.plans() {
             let started = Instant::now();
             let (job, plan, replay) = if job.has_seeds_of_plan() {
@@ -95,7 +98,8 @@ impl<'a> Runner<'a> {
             if !ended.outcome.gaps.is_empty() {
                 self.gaps.push(ended.outcome.gaps.clone());
             }
-            let has_own_gap = ended.outcome.gaps.iter().any(Gap::is_of_run);
+            let has_own_gap = ended.outcome.gaps.iter().any(|gap| gap.is_of_run() && !shown_gaps.contains(gap));
+            shown_gaps.extend(ended.outcome.gaps.clone());
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
                 self.show(&ended.outcome.seeds.iter().collect())?;
@@ -116,7 +120,7 @@ impl<'a> Runner<'a> {
 
     /// Runs a test, judges it, and writes its report.
     fn run_test(
-        &self,
+        &mut self,
         job: &Job<'_>,
         subject: &Subject<'_>,
         plan: &Plan,
@@ -188,6 +192,12 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
+            // A later test can still show an effect, so only the last one gets these gaps.
+            self.unobserved.add_test(&job.unobserved(&results), seed, number == 1);
+            if number == job.count {
+                outcome.gaps.extend(mem::take(&mut self.unobserved));
+            }
+            outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
             }

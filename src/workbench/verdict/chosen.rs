@@ -2,6 +2,7 @@
 
 use super::Results;
 use super::effects::NO_MESSAGES_NOTE;
+use super::gap::Gaps;
 use super::line::{Kind, Lines};
 use crate::workbench::checker::isolation::ALLOWED;
 
@@ -16,6 +17,11 @@ impl Lines {
         if let Some(unused) = results.describe_unused_nodes() {
             self.hide(|note| note == unused);
         }
+    }
+
+    /// Hides the notes that a gap repeats.
+    pub(crate) fn hide_gaps(&mut self, gaps: &Gaps) {
+        self.hide(|note| gaps.iter().any(|gap| gap.to_string() == note));
     }
 
     fn hide(&mut self, is_chosen: impl Fn(&str) -> bool) {

@@ -1,8 +1,8 @@
 //! What a history without an anomaly does not show. A checker finds nothing in a history that has nothing to check.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use crate::workbench::checker::{Completion, UNKNOWN_NODE};
+use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{ErrorKind, Invocation};
@@ -13,7 +13,7 @@ use crate::workbench::workload::{Workload, properties};
 /// The start of each note on an effect that no operation has shown.
 pub(super) const NEVER_OBSERVED: &str = "never observed: ";
 
-const READ: &str = "read";
+pub(super) const READ: &str = "read";
 
 /// The kinds of operations that write.
 const WRITES: [&str; 7] = ["add", "append", "cas", "enqueue", "put", "transfer", "write"];
@@ -132,7 +132,7 @@ fn unread_elements(history: &[Invocation], workload: &dyn Workload) -> Option<St
     })
 }
 
-fn successful_reads(history: &[Invocation]) -> impl Iterator<Item = &Invocation> {
+pub(super) fn successful_reads(history: &[Invocation]) -> impl Iterator<Item = &Invocation> {
     history.iter().filter(|invocation| invocation.operation.f == READ && invocation.answer().is_some())
 }
 
@@ -144,138 +144,4 @@ pub(super) fn kinds_without_success(history: &[Invocation], workload: &dyn Workl
     }
     has_succeeded.retain(|_, has_succeeded| !*has_succeeded);
     has_succeeded.into_keys().map(|f| format!("{NEVER_OBSERVED}a successful {f}")).collect()
-}
-
-/// Returns notes on effects that no operation showed. A weak model can allow a node that stores or replicates nothing.
-pub(super) fn never_observed(history: &[Invocation]) -> impl Iterator<Item = String> {
-    let effects = [any_write, changed_read, foreign_write, foreign_element, committed_offset];
-    effects
-        .into_iter()
-        .filter_map(|missing| missing(history))
-        .map(|effect| format!("{NEVER_OBSERVED}{effect}"))
-}
-
-/// Returns the effect that a note of [`NEVER_OBSERVED`] names, without its details.
-///
-/// Returns `None` for the note that counts missing elements of a queue, because its text differs in each test.
-pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
-    let effect = note.strip_prefix(NEVER_OBSERVED)?.split(';').next()?;
-    (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())
-}
-
-/// The effect that a history of reads lacks.
-pub(super) const A_WRITE: &str = "a write";
-
-/// Describes the history if its clients only read or dequeue.
-fn any_write(history: &[Invocation]) -> Option<String> {
-    let f = history.first()?.operation.f;
-    let is_only_kind = matches!(f, READ | "dequeue") && history.iter().all(|other| other.operation.f == f);
-    is_only_kind.then(|| format!("{A_WRITE}; each operation is a {f}"))
-}
-
-/// Describes the reads if all have one result, although writes succeeded between them.
-fn changed_read(history: &[Invocation]) -> Option<String> {
-    let first = successful_reads(history).next()?;
-    if successful_reads(history).any(|read| read.answer() != first.answer()) {
-        return None;
-    }
-
-    let last = successful_reads(history).last()?;
-    let writes = history.iter().filter(|write| {
-        write.operation.f != READ
-            && write.answer().is_some()
-            && first.interval.completed < write.interval.invoked
-            && write.interval.completed < last.interval.invoked
-    });
-    let writes = writes.count();
-    (writes > 0).then(|| {
-        let reads = counted(successful_reads(history).count(), "read");
-        format!(
-            "the effect of a write; all {reads} returned the same, with {} between them",
-            counted(writes, "write")
-        )
-    })
-}
-
-/// Describes the transactions if none read a write of another transaction, or a write on another node.
-fn foreign_write(history: &[Invocation]) -> Option<String> {
-    let transactions = history.iter().enumerate().filter(|(_, invocation)| {
-        invocation.operation.f == "txn" && invocation.outcome.completion() != Completion::Fail
-    });
-    let (_, first) = transactions.clone().next()?;
-    let has_several_nodes = transactions.clone().any(|(_, invocation)| invocation.node != first.node);
-
-    let mut writers = HashMap::new();
-    let mut has_read_another = false;
-    // Most histories end the search within a few transactions. The second pass finds writers that began after their readers.
-    for (index, transaction) in transactions.clone().chain(transactions) {
-        for access in accesses(transaction) {
-            match access {
-                Access::Write(version) => {
-                    writers.insert(version, index);
-                }
-                Access::Read(version) => {
-                    let Some(&writer) = writers.get(&version).filter(|writer| **writer != index) else {
-                        continue;
-                    };
-                    if !has_several_nodes || history[writer].node != transaction.node {
-                        return None;
-                    }
-                    has_read_another = true;
-                }
-            }
-        }
-    }
-
-    let writer = if has_read_another { "a transaction on another node" } else { "another transaction" };
-    Some(format!("a read of a value that {writer} wrote"))
-}
-
-/// A read or write of a transaction, with its key and value.
-enum Access {
-    Read((i64, i64)),
-    Write((i64, i64)),
-}
-
-/// Returns an access for each write of a transaction, and for each value that it read.
-fn accesses(transaction: &Invocation) -> Vec<Access> {
-    let mut accesses = Vec::new();
-    for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
-        let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };
-        let Some(key) = key.as_int() else { continue };
-
-        let access = if matches!(f.as_text(), Some("r" | READ)) { Access::Read } else { Access::Write };
-        let values = value.as_int().into_iter().chain(value.items().filter_map(|element| element.as_int()));
-        accesses.extend(values.map(|value| access((key, value))));
-    }
-    accesses
-}
-
-/// Describes the dequeues of several nodes if each node returned only elements of its own clients.
-fn foreign_element(history: &[Invocation]) -> Option<String> {
-    let of_kind = |f| history.iter().filter(move |invocation| invocation.operation.f == f);
-    let first = of_kind("enqueue").next()?;
-    history.iter().find(|invocation| invocation.node != first.node)?;
-
-    let enqueued: BTreeSet<_> =
-        of_kind("enqueue").map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
-    let is_foreign =
-        |node, element: &Data| *element != Data::Null && !enqueued.contains(&(node, element.to_string()));
-    let is_observed = of_kind("dequeue")
-        .any(|dequeue| dequeue.answer().is_some_and(|element| is_foreign(dequeue.node, element)))
-        || of_kind("drain").any(|drain| {
-            drain.answer().is_some_and(|list| list.items().any(|element| is_foreign(drain.node, &element)))
-        });
-    (!is_observed).then(|| "a dequeue of an element that was enqueued on another node".to_owned())
-}
-
-/// Describes the committed offsets of a log if clients listed them, but got none.
-fn committed_offset(history: &[Invocation]) -> Option<String> {
-    let assigns = history.iter().filter(|invocation| invocation.operation.f == "assign");
-    let mut lists = assigns.filter_map(|assign| assign.answer()?.get("committed")).peekable();
-    lists.peek()?;
-
-    let has_offset = |list: &Data| matches!(list, Data::Map(offsets) if offsets.iter().any(|(_, offset)| offset.as_int() > Some(0)));
-    (!lists.any(has_offset))
-        .then(|| "a committed offset above 0 in a response to list_committed_offsets".to_owned())
 }

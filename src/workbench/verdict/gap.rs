@@ -4,19 +4,23 @@ use std::{fmt, mem};
 
 use serde::{Deserialize, Serialize};
 
+use super::evidence::NEVER_OBSERVED;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
+use crate::workbench::text::format::Seconds;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{Workload, lin_kv};
+use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
-/// The first words of [`Gap::WrongRefusal`], which identify it in a file.
+/// The first words of two gaps, which identify them in a file.
 const WRONG_REFUSAL: &str = "wrong refusal: ";
+const LATE_RESPONSE: &str = "late response: ";
 
 /// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -54,6 +58,10 @@ pub(crate) enum Gap {
     },
     /// The description of an error response that contradicts the other results.
     WrongRefusal(String),
+    /// The description of a response to a client that Maelstrom would have closed.
+    LateResponse(String),
+    /// An effect that no operation has shown, such as `a write`.
+    Unobserved(String),
     /// The sentence of a gap that another process has found.
     Recorded(String),
 }
@@ -98,6 +106,20 @@ impl Gap {
         Ok(lin_kv::refusals::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
     }
 
+    /// Returns the gap of a test in which Maelstrom would have stopped reading the output of a node.
+    pub(crate) fn of_late_response(world: &World) -> Option<Self> {
+        let (node, at) = world.response_to_closed_client()?;
+        let properties = world.workload().properties();
+        let is_test_of_maelstrom =
+            properties.is_in_maelstrom && world.faults().iter().all(|window| window.fault == Fault::Partition);
+        (is_test_of_maelstrom && !properties.keeps_clients).then(|| {
+            Self::LateResponse(format!(
+                "n{node} responded at {}, after the timeout of its client; Maelstrom then reads nothing more from the node",
+                Seconds(at)
+            ))
+        })
+    }
+
     /// Returns when several tests have the gap, and where a command prints it.
     const fn handling(&self) -> (Rule, Place) {
         match self {
@@ -118,7 +140,8 @@ impl Gap {
             | Self::UnstartedOperation
             | Self::NoSuccess
             | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
-            Self::WrongRefusal(_) => (Rule::AnyTest, Place::Test),
+            Self::Unobserved(_) => (Rule::AllTests, Place::Test),
+            Self::WrongRefusal(_) | Self::LateResponse(_) => (Rule::AnyTest, Place::Test),
         }
     }
 
@@ -143,7 +166,7 @@ impl Gap {
 
     fn with_description(&self, extend: impl FnOnce(&str) -> String) -> Self {
         let mut gap = self.clone();
-        if let Self::WrongRefusal(description) = &mut gap {
+        if let Self::WrongRefusal(description) | Self::LateResponse(description) = &mut gap {
             *description = extend(description);
         }
         gap
@@ -193,6 +216,8 @@ impl fmt::Display for Gap {
                 write!(f, "the fault `{}` had no effect{advice}", fault.name())
             }
             Self::WrongRefusal(description) => write!(f, "{WRONG_REFUSAL}{description}"),
+            Self::LateResponse(description) => write!(f, "{LATE_RESPONSE}{description}"),
+            Self::Unobserved(effect) => write!(f, "{NEVER_OBSERVED}{effect}"),
             Self::Recorded(sentence) => f.write_str(sentence),
         }
     }
@@ -200,10 +225,12 @@ impl fmt::Display for Gap {
 
 impl From<String> for Gap {
     fn from(sentence: String) -> Self {
-        match sentence.strip_prefix(WRONG_REFUSAL) {
-            Some(description) => Self::WrongRefusal(description.to_owned()),
-            None => Self::Recorded(sentence),
-        }
+        let after = |start: &str| sentence.strip_prefix(start).map(str::to_owned);
+        after(WRONG_REFUSAL)
+            .map(Self::WrongRefusal)
+            .or_else(|| after(LATE_RESPONSE).map(Self::LateResponse))
+            .or_else(|| after(NEVER_OBSERVED).map(Self::Unobserved))
+            .unwrap_or(Self::Recorded(sentence))
     }
 }
 

@@ -21,6 +21,7 @@ pub(crate) mod lead;
 pub(crate) mod limits;
 pub(crate) mod line;
 mod logged;
+mod observed;
 mod order;
 pub(crate) mod purpose;
 mod reason;
@@ -36,7 +37,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::errors::ErrorLine;
-pub(crate) use self::evidence::unobserved_effect;
+pub(crate) use self::observed::{Observations, unobserved_effect};
 use self::gap::Gap;
 use self::limits::Excess;
 use self::logged::Logged;
@@ -248,7 +249,7 @@ impl Judgement {
             }
         }
         let refusal = if verdict == Verdict::Valid {
-            notes.extend(evidence::never_observed(history));
+            notes.extend(Observations::of(history).notes);
             Gap::of_refusals(history, workload, settings, &names)
         } else {
             Ok(None)
@@ -480,7 +481,7 @@ impl Results {
         notes.extend(world.left_out());
         if !world.refused_writes().is_empty() {
             // The history lacks these writes.
-            notes.retain(|note| unobserved_effect(note).as_deref() != Some(evidence::A_WRITE));
+            notes.retain(|note| unobserved_effect(note).as_deref() != Some(observed::A_WRITE));
         }
 
         let mut results = Self {

@@ -424,6 +424,11 @@ impl World {
         &self.clients.unexpected.late
     }
 
+    /// The node and the time of the first late response to a client that an indeterminate operation has closed.
+    pub(crate) const fn response_to_closed_client(&self) -> Option<(usize, Instant)> {
+        self.clients.unexpected.first_to_closed
+    }
+
     /// Second and later responses to a request.
     pub const fn repeated_answers(&self) -> &UnexpectedReplies {
         &self.clients.unexpected.repeated

@@ -11,7 +11,7 @@ use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -50,6 +50,9 @@ pub(crate) struct Findings {
     /// For each [effect](Tried::unobserved), the number of seeds that have not shown it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     unobserved: BTreeMap<String, usize>,
+    /// The effects that a seed has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    observed: Option<BTreeSet<String>>,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -125,6 +128,15 @@ impl Findings {
         }
     }
 
+    /// Adds effects that a seed has shown. Each effect that seeds have missed, and none has shown, is a gap.
+    pub(super) fn add_observed(&mut self, effects: impl IntoIterator<Item = String>) {
+        let observed = self.observed.get_or_insert_default();
+        observed.extend(effects);
+        self.gaps.retain(|gap| !matches!(gap, Gap::Unobserved(_)));
+        let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
+        self.gaps.extend(missing.cloned().map(Gap::Unobserved));
+    }
+
     /// Adds a saved plan that has failed, as a failed seed.
     pub(crate) fn add_saved_failure(
         &mut self,
@@ -158,6 +170,9 @@ impl Findings {
         self.gaps.extend(shard.gaps);
         for (effect, seeds) in shard.unobserved {
             add_count(&mut self.unobserved, effect, seeds);
+        }
+        if let Some(observed) = shard.observed {
+            self.add_observed(observed);
         }
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);

@@ -55,6 +55,7 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
+use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::world::plan::Plan;
 
@@ -225,7 +226,7 @@ impl<'a, O: Observer> Search<'a, O> {
         }
         self.state().findings.shared_starts += u64::from(is_shared);
         self.state().findings.gaps.extend(Gaps::of_settings(&plan));
-        self.record(&run, difference);
+        self.record(&plan, &run, difference);
     }
 
     /// Runs a test. If copies fail, or belong to the sample, returns the same test with new starts.
@@ -263,7 +264,7 @@ impl<'a, O: Observer> Search<'a, O> {
     }
 
     /// Adds a seed to the findings, with its report if it needs one.
-    fn record(&self, run: &Run, difference: Option<String>) {
+    fn record(&self, plan: &Plan, run: &Run, difference: Option<String>) {
         let tried = Tried::of(&run.world, &run.results);
         let seed = tried.seed;
         let signature = tried.failure.as_ref().map(|failure| failure.signature.clone());
@@ -277,9 +278,13 @@ impl<'a, O: Observer> Search<'a, O> {
             is_new_unknown || refusal.is_some() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
+        let observed = Observations::of(run.world.history()).observed;
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
+        if !plan.may_be_reduced() {
+            state.findings.add_observed(observed.into_iter().map(str::to_owned));
+        }
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());

@@ -104,6 +104,9 @@ impl Clients {
                 }
             }
             Role::Closed { sent } => {
+                if self.unexpected.is_late(client, in_reply_to) {
+                    self.unexpected.first_to_closed.get_or_insert((response.node, cluster.now));
+                }
                 if self.unexpected.note(client, sent, in_reply_to, line) {
                     self.probes.note_response(response.node);
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::time::Instant;
 use crate::workbench::cluster::UnexpectedReplies;
 
 /// See the [module](self).
@@ -9,6 +10,8 @@ use crate::workbench::cluster::UnexpectedReplies;
 pub(crate) struct Unexpected {
     /// Responses after the client's timeout.
     pub(crate) late: UnexpectedReplies,
+    /// The node and the time of the first such response to a client that was closed.
+    pub(crate) first_to_closed: Option<(usize, Instant)>,
     /// Second and later responses to a request.
     pub(crate) repeated: UnexpectedReplies,
     /// Responses that match no request.
@@ -23,6 +26,10 @@ impl Unexpected {
     pub(super) fn note_timeout(&mut self, client: usize, msg_id: u64) {
         self.timeouts += 1;
         self.timed_out.insert((client, msg_id));
+    }
+
+    pub(super) fn is_late(&self, client: usize, in_reply_to: Option<u64>) -> bool {
+        in_reply_to.is_some_and(|msg_id| self.timed_out.contains(&(client, msg_id)))
     }
 
     /// Counts a response to a client that has sent this many requests. Returns whether the response matches a request.

@@ -1,0 +1,172 @@
+//! The effects that the operations of a history show. A weak model can allow a node that stores or replicates nothing.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::evidence::{NEVER_OBSERVED, READ, successful_reads};
+use crate::workbench::checker::Completion;
+use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
+use crate::workbench::text::format::counted;
+
+/// The effect that a history of reads lacks.
+pub(super) const A_WRITE: &str = "a write";
+const CHANGED_READ: &str = "the effect of a write";
+const FOREIGN_WRITE: &str = "a read of a value that another transaction wrote";
+const REMOTE_WRITE: &str = "a read of a value that a transaction on another node wrote";
+const REMOTE_ELEMENT: &str = "a dequeue of an element that was enqueued on another node";
+const COMMITTED_OFFSET: &str = "a committed offset above 0 in a response to list_committed_offsets";
+
+/// What a history shows. An effect that it cannot show, such as replication with one node, is in neither list.
+#[derive(Default)]
+pub(crate) struct Observations {
+    pub(crate) observed: Vec<&'static str>,
+    /// A sentence for each missing effect.
+    pub(super) notes: Vec<String>,
+}
+
+/// Returns the effect that a note of [`NEVER_OBSERVED`] names, without its details.
+///
+/// Returns `None` for the note that counts missing elements of a queue, because its text differs in each test.
+pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
+    let effect = note.strip_prefix(NEVER_OBSERVED)?.split(';').next()?;
+    (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())
+}
+
+impl Observations {
+    pub(crate) fn of(history: &[Invocation]) -> Self {
+        let mut observations = Self::default();
+        observations.any_write(history);
+        observations.changed_read(history);
+        observations.foreign_write(history);
+        observations.remote_element(history);
+        observations.committed_offset(history);
+        observations
+    }
+
+    fn add(&mut self, effect: &'static str, is_observed: bool) {
+        if is_observed {
+            self.observed.push(effect);
+        } else {
+            self.notes.push(format!("{NEVER_OBSERVED}{effect}"));
+        }
+    }
+
+    /// The effect is missing if the clients only read or dequeue.
+    fn any_write(&mut self, history: &[Invocation]) {
+        let Some(f) = history.first().map(|first| first.operation.f) else { return };
+        if matches!(f, READ | "dequeue") && history.iter().all(|other| other.operation.f == f) {
+            self.notes.push(format!("{NEVER_OBSERVED}{A_WRITE}; each operation is a {f}"));
+        } else {
+            self.observed.push(A_WRITE);
+        }
+    }
+
+    /// The effect is missing if all reads have one result, although writes succeeded between them.
+    fn changed_read(&mut self, history: &[Invocation]) {
+        let Some(first) = successful_reads(history).next() else { return };
+        if successful_reads(history).any(|read| read.answer() != first.answer()) {
+            return self.observed.push(CHANGED_READ);
+        }
+
+        let last = successful_reads(history).last().unwrap_or(first);
+        let writes = history.iter().filter(|write| {
+            write.operation.f != READ
+                && write.answer().is_some()
+                && first.interval.completed < write.interval.invoked
+                && write.interval.completed < last.interval.invoked
+        });
+        let writes = writes.count();
+        if writes > 0 {
+            let [reads, writes] = [counted(successful_reads(history).count(), "read"), counted(writes, "write")];
+            self.notes.push(format!(
+                "{NEVER_OBSERVED}{CHANGED_READ}; all {reads} returned the same, with {writes} between them"
+            ));
+        }
+    }
+
+    /// Looks for a transaction that read a write of another transaction, and of one on another node.
+    fn foreign_write(&mut self, history: &[Invocation]) {
+        let transactions = history.iter().enumerate().filter(|(_, invocation)| {
+            invocation.operation.f == "txn" && invocation.outcome.completion() != Completion::Fail
+        });
+        let Some((_, first)) = transactions.clone().next() else { return };
+        let has_several_nodes = transactions.clone().any(|(_, invocation)| invocation.node != first.node);
+
+        let mut writers = HashMap::new();
+        let (mut is_foreign, mut is_remote) = (false, false);
+        // Most histories end the search within a few transactions. The second pass finds writers that began after their readers.
+        for (index, transaction) in transactions.clone().chain(transactions) {
+            for access in accesses(transaction) {
+                match access {
+                    Access::Write(version) => {
+                        writers.insert(version, index);
+                    }
+                    Access::Read(version) => {
+                        let Some(&writer) = writers.get(&version) else { continue };
+                        is_foreign |= writer != index;
+                        is_remote |= history[writer].node != transaction.node;
+                    }
+                }
+            }
+            if is_remote || (is_foreign && !has_several_nodes) {
+                break;
+            }
+        }
+
+        self.add(FOREIGN_WRITE, is_foreign);
+        if is_foreign && has_several_nodes {
+            self.add(REMOTE_WRITE, is_remote);
+        }
+    }
+
+    /// The effect is missing if each of several nodes returned only elements of its own clients.
+    fn remote_element(&mut self, history: &[Invocation]) {
+        let of_kind = |f| history.iter().filter(move |invocation| invocation.operation.f == f);
+        let Some(first) = of_kind("enqueue").next() else { return };
+        if history.iter().all(|invocation| invocation.node == first.node) {
+            return;
+        }
+
+    let enqueued: BTreeSet<_> =
+        of_kind("enqueue").map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
+    let is_foreign =
+        |node, element: &Data| *element != Data::Null && !enqueued.contains(&(node, element.to_string()));
+    let is_observed = of_kind("dequeue")
+        .any(|dequeue| dequeue.answer().is_some_and(|element| is_foreign(dequeue.node, element)))
+        || of_kind("drain").any(|drain| {
+            drain.answer().is_some_and(|list| list.items().any(|element| is_foreign(drain.node, &element)))
+        });
+        self.add(REMOTE_ELEMENT, is_observed);
+    }
+
+    /// The effect is missing if clients listed the committed offsets of a log, but got none.
+    fn committed_offset(&mut self, history: &[Invocation]) {
+        let assigns = history.iter().filter(|invocation| invocation.operation.f == "assign");
+        let mut lists = assigns.filter_map(|assign| assign.answer()?.get("committed")).peekable();
+        let has_offset = |list: &Data| matches!(list, Data::Map(offsets) if offsets.iter().any(|(_, offset)| offset.as_int() > Some(0)));
+        if lists.peek().is_some() {
+            self.add(COMMITTED_OFFSET, lists.any(has_offset));
+        }
+    }
+}
+
+/// A read or write of a transaction, with its key and value.
+enum Access {
+    Read((i64, i64)),
+    Write((i64, i64)),
+}
+
+/// Returns an access for each write of a transaction, and for each value that it read.
+fn accesses(transaction: &Invocation) -> Vec<Access> {
+    let mut accesses = Vec::new();
+    for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
+        let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };
+        let Some(key) = key.as_int() else { continue };
+
+        let access = if matches!(f.as_text(), Some("r" | READ)) { Access::Read } else { Access::Write };
+        let values = value.as_int().into_iter().chain(value.items().filter_map(|element| element.as_int()));
+        accesses.extend(values.map(|value| access((key, value))));
+    }
+    accesses
+}
+
