@@ -2,6 +2,8 @@
 
 pub(super) mod command_line;
 pub(super) mod faults;
+#[cfg(test)]
+mod flag_lists;
 pub(super) mod flags;
 mod last;
 mod nodes;

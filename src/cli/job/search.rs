@@ -32,11 +32,11 @@ use crate::workbench::workload::properties::Form;
 use crate::workbench::world::plan::Plan;
 
 /// The flags of a task that a search keeps. Seeds draw the others.
-const OF_TASK: [&str; 6] =
+pub(super) const OF_TASK: [&str; 6] =
     ["-w", "--consistency-models", "--latency", "--availability", "--nemesis", "--node-count"];
 
 /// Flags that do not change the test of any seed, and so can differ between shards.
-const OF_ONE_SHARD: [&str; 20] = [
+pub(super) const OF_ONE_SHARD: [&str; 20] = [
     "--shard",
     "--summary",
     "--store",

@@ -29,7 +29,7 @@ const SSH_OPTIONS: [&str; 7] = [
 ];
 
 /// Flags of which only the last value applies, unless a subcommand collects them.
-const OF_ONE_VALUE: [&str; 10] = [
+pub(super) const OF_ONE_VALUE: [&str; 10] = [
     "-w",
     "--plan",
     "--task",
@@ -43,7 +43,7 @@ const OF_ONE_VALUE: [&str; 10] = [
 ];
 
 /// Flags that select or change tests, and that a node is unlikely to have.
-const NOT_OF_NODES: [&str; 9] = [
+pub(super) const NOT_OF_NODES: [&str; 10] = [
     "--task",
     "--plan",
     "--last",
@@ -53,6 +53,7 @@ const NOT_OF_NODES: [&str; 9] = [
     "--node-count",
     "--time-limit",
     "--test-count",
+    "--strict",
 ];
 
 /// Refuses an argument for the nodes that is meant as something else, and prints notes for the other slips.
@@ -182,7 +183,7 @@ pub(super) fn check_regressions(folder: &Path, line: &CommandLine<'_>) -> io::Re
         quoted(folder.as_os_str())
     );
     // The usual name is no mistake, so `--strict` accepts it.
-    if folder == Path::new(REGRESSIONS) && line.flags.has("--strict") {
+    if folder.strip_prefix(".").unwrap_or(folder) == Path::new(REGRESSIONS) && line.flags.has("--strict") {
         print_note(&note);
         return Ok(());
     }

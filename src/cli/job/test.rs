@@ -23,7 +23,7 @@ use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// The flags of `test` that only select its output, or further tests. A printed command has none of them.
-const OF_ONE_RUN: [&str; 10] = [
+pub(super) const OF_ONE_RUN: [&str; 10] = [
     "--test-count",
     "--json",
     "--json-diagnostic",

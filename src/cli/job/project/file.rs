@@ -1,7 +1,7 @@
 //! Reads the keys of the project file.
 
 use std::fmt::Display;
-use std::io;
+use std::{io, slice};
 use std::path::{Path, PathBuf};
 use std::string::FromUtf8Error;
 
@@ -32,6 +32,14 @@ impl Entry {
     /// Returns an error that names the file, the line and the key.
     pub(super) fn error(&self, problem: impl Display) -> io::Error {
         error_in(&self.file, self.line, format_args!("{}: {problem}", self.key))
+    }
+
+    pub(super) fn words(&self) -> &[String] {
+        match &self.value {
+            Value::Text(word) => slice::from_ref(word),
+            Value::List(words) => words,
+            Value::Switch(_) => &[],
+        }
     }
 
     pub(super) fn text(&self) -> io::Result<&str> {

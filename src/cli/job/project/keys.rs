@@ -13,14 +13,16 @@ use crate::cli::job::options::{NO_PROJECT, options_in_plan};
 const PROGRAM: [&str; 3] = ["bin", "args", "build"];
 
 /// The flags that decide what one command does, so they have no default.
-pub(super) const WITHOUT_KEY: [&str; 9] =
+pub(in crate::cli::job) const WITHOUT_KEY: [&str; 9] =
     ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
 
 /// What `grade` uses apart from the program. The other settings belong to its tasks.
-const OF_GRADE: [&str; 13] = [
+const OF_GRADE: [&str; 15] = [
     "sim",
     "hosts",
     "isolate",
+    "patience",
+    "test-timeout",
     "json",
     "verbose",
     "csv",
@@ -34,7 +36,7 @@ const OF_GRADE: [&str; 13] = [
 ];
 
 /// Returns all keys.
-pub(super) fn all(program: &Command) -> Vec<&str> {
+pub(in crate::cli::job) fn all(program: &Command) -> Vec<&str> {
     let commands =
         program.get_subcommands().filter(|command| matches!(command.get_name(), "test" | "explore"));
     let flags = commands.flat_map(Command::get_arguments).filter(|arg| !arg.is_hide_set());
@@ -43,7 +45,7 @@ pub(super) fn all(program: &Command) -> Vec<&str> {
 }
 
 /// Whether a subcommand uses a key, if it has such a flag.
-pub(super) fn is_used_by(subcommand: &str, key: &str) -> bool {
+pub(in crate::cli::job) fn is_used_by(subcommand: &str, key: &str) -> bool {
     match subcommand {
         "test" | "explore" => true,
         "grade" => PROGRAM.contains(&key) || OF_GRADE.contains(&key),

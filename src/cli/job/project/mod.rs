@@ -4,12 +4,12 @@
 
 mod build;
 mod file;
-mod keys;
+pub(super) mod keys;
 mod place;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::{env, io, slice};
+use std::{env, io};
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
@@ -19,10 +19,11 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
+use super::task;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
-use crate::workbench::traced;
+use crate::workbench::{traced, workload};
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
 pub(super) const REGRESSIONS: &str = "regressions";
@@ -33,7 +34,7 @@ pub(super) struct Project {
     /// The folder of the file, if the command was typed in a subfolder. This process has entered it.
     pub(super) folder: Option<PathBuf>,
     pub(super) build: Option<Build>,
-    /// Why the command can test another program than the user expects.
+    /// Why the command can test another program or workload than the user expects.
     pub(super) warnings: Vec<String>,
     pub(super) skips_build: bool,
     /// Whether a key applies.
@@ -97,6 +98,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
 
     let entries = read()?;
     let skips_build = skips_build(&entries, here, &given.flags);
+    let mut warnings = Vec::from_iter(ignored_workload(&entries, &given));
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
@@ -108,7 +110,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
             announce(&file, &entries, &flags, given.flag("bin").is_some())?;
         }
     }
-    let warnings = Vec::from_iter(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
+    warnings.extend(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
     let is_used = !entries.is_empty();
     let has_program = find(&entries, "bin").is_some();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
@@ -151,16 +153,25 @@ fn skips_build(entries: &[Entry], folder: &Path, flags: &Flags) -> bool {
     own.is_some() && own == typed && find(entries, "build").is_some() && !flags.has("--submissions")
 }
 
+/// Returns a note if the key `task` applies, and tests another workload than the key `workload` names.
+fn ignored_workload(entries: &[Entry], given: &Given<'_>) -> Option<String> {
+    let (task_key, workload_key) = (find(entries, "task")?, find(entries, "workload")?);
+    let name = workload_key.text().ok()?;
+    let name = workload::by_name(name).map_or(name, |workload| workload.name());
+    let tasks = task::select(task_key.words()).ok()?;
+    let tested = tasks.iter().filter_map(|task| task.workload()).find(|tested| tested != name)?;
+    given.leaves("task").then(|| {
+        let problem = format!("{name} is ignored, because the key `task` tests {tested}: remove one of these keys");
+        workload_key.error(problem).to_string()
+    })
+}
+
 /// Returns a note if the user's folder has a file with the name of the project's program.
 ///
 /// The other lines of the output would seem to name that file.
 fn namesake(entries: &[Entry], typed_in: &Path, folder: &Path) -> Option<String> {
     let program = entries.iter().filter(|entry| matches!(&*entry.key, "bin" | "args"));
-    let mut words = program.flat_map(|entry| match &entry.value {
-        Value::Text(word) => slice::from_ref(word),
-        Value::List(words) => words,
-        Value::Switch(_) => &[],
-    });
+    let mut words = program.flat_map(Entry::words);
     let name = words.find(|word| Path::new(word).is_relative() && typed_in.join(word).is_file())?;
     let tested = folder.join(name.trim_start_matches("./"));
     Some(format!("testing {}: to test the one in this folder, pass --bin", tested.display()))
