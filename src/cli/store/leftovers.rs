@@ -5,13 +5,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::contents::{entries, is_folder};
+use crate::workbench::report::temporary::is_marked;
 use crate::workbench::text::format::with_path;
 
 /// The texts before and after the number in the name of a temporary file. Earlier versions write the last one.
 const FILES: [(&str, &str); 3] = [("index.html.", ".part"), ("failed-task.", ".part"), (".index-", ".html")];
-
-/// The digits that end the name of a folder of a search. A user's folder such as `explore-2026-12` has fewer.
-const FOLDER_DIGITS: usize = 10;
 
 /// Removes the leftovers, unless this is a dry run. Returns their paths.
 pub(super) fn remove(store: &Path, is_dry_run: bool) -> io::Result<Vec<PathBuf>> {
@@ -36,9 +34,7 @@ fn is_temporary(entry: &DirEntry) -> bool {
     let (Ok(name), Ok(kind)) = (entry.file_name().into_string(), entry.file_type()) else { return false };
     let is_number = |text: &str| text.parse::<u64>().is_ok();
     if kind.is_dir() {
-        let numbers = name.strip_prefix("explore-").and_then(|rest| rest.split_once('-'));
-        return numbers
-            .is_some_and(|(id, last)| is_number(id) && is_number(last) && last.len() == FOLDER_DIGITS);
+        return is_marked(&entry.path());
     }
     let mut numbers =
         FILES.iter().filter_map(|(before, after)| name.strip_prefix(before)?.strip_suffix(after));

@@ -9,6 +9,23 @@ use std::path::{Path, PathBuf};
 /// Random names rarely collide, so more attempts show another problem.
 const ATTEMPTS_MAX: usize = 100;
 
+/// Returns the empty file that marks a folder as temporary. It has the folder's name, so a renamed copy has no mark.
+#[cfg(all(unix, feature = "cli"))]
+fn mark_of(folder: &Path) -> PathBuf {
+    folder.join(format!(".messenger-scratch-{}", folder.file_name().unwrap_or_default().display()))
+}
+
+/// Allows `clean` to remove a folder once its lock is free. A name proves nothing, because users can choose any.
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) fn mark(folder: &Path) -> io::Result<()> {
+    File::create(mark_of(folder)).map(drop)
+}
+
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) fn is_marked(folder: &Path) -> bool {
+    mark_of(folder).is_file()
+}
+
 /// Replaces a file in one step, so that it is complete whenever the process is killed.
 pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let name = |number| {

@@ -34,6 +34,7 @@ pub(crate) struct RaceReader {
     /// The number of its lines so far.
     lines: usize,
     accesses: Vec<Access>,
+    is_after_free: bool,
 }
 
 #[derive(Default)]
@@ -51,7 +52,10 @@ impl RaceReader {
     /// Reads a line. At the end of a report, describes its accesses.
     pub(crate) fn read(&mut self, line: &str) -> Option<String> {
         if self.lines == 0 {
-            if line == "WARNING: DATA RACE" || line.starts_with("WARNING: ThreadSanitizer: data race") {
+            let title = line.strip_prefix("WARNING: ThreadSanitizer: ").unwrap_or_default();
+            // A race has this title if its earlier access is a `free`.
+            self.is_after_free = title.starts_with("heap-use-after-free");
+            if line == "WARNING: DATA RACE" || title.starts_with("data race") || self.is_after_free {
                 self.lines = 1;
             }
             return None;
@@ -71,13 +75,14 @@ impl RaceReader {
 
     /// Ends the report that has begun, and describes its accesses.
     pub(crate) fn finish(&mut self) -> Option<String> {
-        let Self { lines, accesses } = std::mem::take(self);
+        let Self { lines, accesses, is_after_free } = std::mem::take(self);
         if lines == 0 {
             return None;
         }
+        let remark = if is_after_free { ", which freed the memory" } else { "" };
         Some(match &accesses[..] {
             [one, other, ..] => {
-                format!("data race between the {} and the {}", one.describe(), other.describe())
+                format!("data race between the {} and the {}{remark}", one.describe(), other.describe())
             }
             _ => "it began to report a data race on stderr".to_owned(),
         })
@@ -163,6 +168,18 @@ mod tests {
             read(c).unwrap(),
             "data race between the write at node.cc:5 (add(int, int)) and the previous atomic read at node.cc:9 (get)"
         );
+    }
+
+    #[test]
+    fn a_use_after_free_is_a_race_and_a_thread_leak_is_none() {
+        let report = "WARNING: ThreadSanitizer: heap-use-after-free (pid=7)\n  Read of size 4 at 0x1 by thread T2:\n    \
+            #0 get /a/node.c:15 (node+0x1)\n\n  Previous write of size 8 at 0x1 by thread T1:\n    \
+            #0 free libsanitizer/a.cpp:7 (libtsan.so+0x1)\n    #1 grow /a/node.c:9 (node+0x2)\n==================";
+        assert_eq!(
+            read(report).unwrap(),
+            "data race between the read at node.c:15 (get) and the previous write at node.c:9 (grow), which freed the memory"
+        );
+        assert_eq!(read(&report.replace("heap-use-after-free", "thread leak")), None);
     }
 
     #[test]

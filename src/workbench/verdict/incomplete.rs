@@ -1,4 +1,4 @@
-//! The findings of a test that was abandoned: only those that the rest of the test could not have disproved.
+//! The findings of a test that ended early: only those that the rest of the test could not have disproved.
 
 use serde_json::Value as Json;
 
@@ -9,6 +9,13 @@ use crate::workbench::workload::Finding;
 use crate::workbench::world::World;
 
 impl Results {
+    /// Removes the anomalies that the final phase could have disproved, such as lost values that are still in transit.
+    pub(super) fn discard_provisional_anomalies(&mut self, world: &World) {
+        if world.workload().final_phase().is_some() && !self.finding.keep_certain_anomalies() {
+            self.finding = Box::new(Discarded::new(&*self.finding));
+        }
+    }
+
     /// Sets the reasons and the verdict of an abandoned test, which is never valid.
     pub(super) fn judge_incomplete(&mut self, world: &World) {
         // A scheduler sends its signal to the nodes too, so their exit proves nothing.
@@ -22,10 +29,8 @@ impl Results {
         self.stats.without_success.clear();
         self.stats.verdict = Verdict::Unknown;
 
-        let is_provisional =
-            world.workload().final_phase().is_some() && self.finding.verdict() != Verdict::Valid;
-        if is_provisional && !self.finding.keep_certain_anomalies() {
-            self.finding = Box::new(Discarded::new(&*self.finding));
+        if self.finding.verdict() != Verdict::Valid {
+            self.discard_provisional_anomalies(world);
         }
 
         let has_anomaly = self.finding.verdict() == Verdict::Invalid;

@@ -16,7 +16,11 @@ impl Results {
     /// Sets the reasons, the verdict, and the explanations that only some verdicts have.
     ///
     /// `checked` is the verdict on the history alone.
-    pub(super) fn judge(&mut self, world: &World, checked: Verdict, purpose: Purpose) {
+    pub(super) fn judge(&mut self, world: &World, mut checked: Verdict, purpose: Purpose) {
+        if checked == Verdict::Invalid && world.lacks_final_reads() {
+            self.discard_provisional_anomalies(world);
+            checked = self.finding.verdict();
+        }
         self.excuse_failure(world);
         self.excuse_silence(world);
         self.excuse_stalled_responses(world);

@@ -243,6 +243,11 @@ impl World {
         self.clients.are_done() || self.failure().is_some() || self.is_abandoned()
     }
 
+    /// Whether the test has stopped before the end of its final phase.
+    pub(crate) const fn lacks_final_reads(&self) -> bool {
+        !self.is_recorded && !self.clients.are_past_final_phase()
+    }
+
     /// Ends the test before it is complete, so it has no verdict. The callback of a driver can call this.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn abandon(&self) {

@@ -332,7 +332,9 @@ impl Scratch {
             fs::File::open(path)
         };
         let (path, lock) = temporary::create_locked(name, create).map_err(with_path(store))?;
-        Ok(Self { path, _lock: lock })
+        let scratch = Self { path, _lock: lock };
+        temporary::mark(&scratch.path).map_err(with_path(store))?;
+        Ok(scratch)
     }
 
     fn data(&self) -> PathBuf {

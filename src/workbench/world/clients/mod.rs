@@ -260,6 +260,10 @@ impl Clients {
         self.phase == Phase::Done
     }
 
+    pub(crate) const fn are_past_final_phase(&self) -> bool {
+        matches!(self.phase, Phase::Probing | Phase::Writing | Phase::Done)
+    }
+
     pub(crate) fn await_response(&self) -> bool {
         !self.unprepared.is_empty() || self.workers.iter().any(|worker| worker.pending.is_some())
     }
