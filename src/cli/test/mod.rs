@@ -76,7 +76,8 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
         if status != 0 {
             return Ok(status);
         }
-        runner.show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
+        runner
+            .show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
         runner.show(&conclusion(job, exercise))?;
     }
     Ok(0)

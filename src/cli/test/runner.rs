@@ -64,7 +64,14 @@ struct Ended {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self { args, line, store: Store::new(&args.output.store.path), cases: Vec::new(), gaps: Vec::new(), unobserved: Gaps::default() }
+        Self {
+            args,
+            line,
+            store: Store::new(&args.output.store.path),
+            cases: Vec::new(),
+            gaps: Vec::new(),
+            unobserved: Gaps::default(),
+        }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -98,7 +105,8 @@ impl<'a> Runner<'a> {
             if !ended.outcome.gaps.is_empty() {
                 self.gaps.push(ended.outcome.gaps.clone());
             }
-            let has_own_gap = ended.outcome.gaps.iter().any(|gap| gap.is_of_run() && !shown_gaps.contains(gap));
+            let has_own_gap =
+                ended.outcome.gaps.iter().any(|gap| gap.is_of_run() && !shown_gaps.contains(gap));
             shown_gaps.extend(ended.outcome.gaps.clone());
             if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
                 has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
@@ -260,10 +268,9 @@ impl<'a> Runner<'a> {
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
         // A task can require more than a valid test, and has its own last line.
         if job.task.is_none()
-            && !outcome
-                .gaps
-                .iter()
-                .any(|gap| gap.place() == Place::LastLine || self.args.output.strict || self.screen().is_some())
+            && !outcome.gaps.iter().any(|gap| {
+                gap.place() == Place::LastLine || self.args.output.strict || self.screen().is_some()
+            })
         {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }

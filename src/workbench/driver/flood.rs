@@ -163,7 +163,8 @@ impl Flood {
 
     fn fail_for_endless(&self, world: &mut World, messages: &str) {
         let (node, kind) = self.main_sender(world);
-        let reason = format!("nodes send without end: {messages}{kind}. Does each such message cause another one?");
+        let reason =
+            format!("nodes send without end: {messages}{kind}. Does each such message cause another one?");
         world.end_at_limit(node, "messages at one instant", reason);
     }
 

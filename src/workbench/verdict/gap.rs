@@ -110,8 +110,8 @@ impl Gap {
     pub(crate) fn of_late_response(world: &World) -> Option<Self> {
         let (node, at) = world.response_to_closed_client()?;
         let properties = world.workload().properties();
-        let is_test_of_maelstrom =
-            properties.is_in_maelstrom && world.faults().iter().all(|window| window.fault == Fault::Partition);
+        let is_test_of_maelstrom = properties.is_in_maelstrom
+            && world.faults().iter().all(|window| window.fault == Fault::Partition);
         (is_test_of_maelstrom && !properties.keeps_clients).then(|| {
             Self::LateResponse(format!(
                 "n{node} responded at {}, after the timeout of its client; Maelstrom then reads nothing more from the node",
@@ -289,7 +289,8 @@ impl Gaps {
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
         let sentence = gap.to_string();
         self.iter().any(|other| {
-            other.to_string() == sentence || (gap.needs_one_test() && mem::discriminant(other) == mem::discriminant(gap))
+            other.to_string() == sentence
+                || (gap.needs_one_test() && mem::discriminant(other) == mem::discriminant(gap))
         })
     }
 

@@ -37,10 +37,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::errors::ErrorLine;
-pub(crate) use self::observed::{Observations, unobserved_effect};
 use self::gap::Gap;
 use self::limits::Excess;
 use self::logged::Logged;
+pub(crate) use self::observed::{Observations, unobserved_effect};
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
@@ -362,9 +362,9 @@ fn count_operations(
     }
 
     // The length of the final phase must not decide the verdict, so only the usual attempts count.
-    let final_conflicts = operations.iter_mut().filter(|operation| {
-        operation.is_final_transaction() && operation.excuse == Some(Excuse::State)
-    });
+    let final_conflicts = operations
+        .iter_mut()
+        .filter(|operation| operation.is_final_transaction() && operation.excuse == Some(Excuse::State));
     for retry in final_conflicts.skip(settings.workers * FINAL_ATTEMPTS as usize) {
         retry.excuse = Some(Excuse::Retry);
     }

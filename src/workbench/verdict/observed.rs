@@ -77,7 +77,8 @@ impl Observations {
         });
         let writes = writes.count();
         if writes > 0 {
-            let [reads, writes] = [counted(successful_reads(history).count(), "read"), counted(writes, "write")];
+            let [reads, writes] =
+                [counted(successful_reads(history).count(), "read"), counted(writes, "write")];
             self.notes.push(format!(
                 "{NEVER_OBSERVED}{CHANGED_READ}; all {reads} returned the same, with {writes} between them"
             ));
@@ -127,15 +128,17 @@ impl Observations {
             return;
         }
 
-    let enqueued: BTreeSet<_> =
-        of_kind("enqueue").map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
-    let is_foreign =
-        |node, element: &Data| *element != Data::Null && !enqueued.contains(&(node, element.to_string()));
-    let is_observed = of_kind("dequeue")
-        .any(|dequeue| dequeue.answer().is_some_and(|element| is_foreign(dequeue.node, element)))
-        || of_kind("drain").any(|drain| {
-            drain.answer().is_some_and(|list| list.items().any(|element| is_foreign(drain.node, &element)))
-        });
+        let enqueued: BTreeSet<_> =
+            of_kind("enqueue").map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
+        let is_foreign =
+            |node, element: &Data| *element != Data::Null && !enqueued.contains(&(node, element.to_string()));
+        let is_observed = of_kind("dequeue")
+            .any(|dequeue| dequeue.answer().is_some_and(|element| is_foreign(dequeue.node, element)))
+            || of_kind("drain").any(|drain| {
+                drain
+                    .answer()
+                    .is_some_and(|list| list.items().any(|element| is_foreign(drain.node, &element)))
+            });
         self.add(REMOTE_ELEMENT, is_observed);
     }
 
@@ -169,4 +172,3 @@ fn accesses(transaction: &Invocation) -> Vec<Access> {
     }
     accesses
 }
-

@@ -47,7 +47,8 @@ impl Workload for ListAppend {
 
     fn properties(&self) -> Properties {
         Properties {
-            is_in_maelstrom: true, keeps_clients: true,
+            is_in_maelstrom: true,
+            keeps_clients: true,
             order: Order::ByModels,
             form: Form::Transactions,
             ..Properties::default()

@@ -49,7 +49,8 @@ impl Workload for RwRegister {
 
     fn properties(&self) -> Properties {
         Properties {
-            is_in_maelstrom: true, keeps_clients: true,
+            is_in_maelstrom: true,
+            keeps_clients: true,
             order: Order::ByModels,
             form: Form::Transactions,
             initial: Some(Initial::Register),

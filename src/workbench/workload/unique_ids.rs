@@ -32,7 +32,12 @@ impl Workload for UniqueIds {
     }
 
     fn properties(&self) -> Properties {
-        Properties { is_in_maelstrom: true, keeps_clients: true, order: Order::Ignored, ..Properties::default() }
+        Properties {
+            is_in_maelstrom: true,
+            keeps_clients: true,
+            order: Order::Ignored,
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -48,7 +48,7 @@ fn write(root: &Path, name: &str, text: impl AsRef<[u8]>) {
     fs::write(root.join(name), text).unwrap();
 }
 
-fn write_suite(root: &Path, task: &str) {
+pub(super) fn write_suite(root: &Path, task: &str) {
     write(root, "suite.toml", format!("about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\n{task}"));
 }
 
@@ -85,7 +85,7 @@ fn prepare() -> Option<PathBuf> {
 }
 
 /// Runs a command with further flags, and returns its stdout. A `_` in a word is a space.
-fn stdout(root: &Path, command: &str, flags: &str, status: i32) -> String {
+pub(super) fn stdout(root: &Path, command: &str, flags: &str, status: i32) -> String {
     let (name, rest) = command.split_once(' ').unwrap();
     let mut child = messenger(&[name]);
     child
@@ -97,7 +97,7 @@ fn stdout(root: &Path, command: &str, flags: &str, status: i32) -> String {
 }
 
 /// Checks all outputs of a command, and for a search also those of its merge.
-fn assert_gap(root: &Path, command: &str, sentence: &str) {
+pub(super) fn assert_gap(root: &Path, command: &str, sentence: &str) {
     let read = |name: &str| fs::read_to_string(root.join(name)).unwrap().replace("&#39;", "'");
     let _ = fs::remove_dir_all(root.join("store"));
     let name = command.split(' ').next().unwrap();
@@ -280,6 +280,37 @@ fn strict_refuses_a_slip_before_any_test() {
         assert!(output.contains("--strict refuses a probable mistake: "), "{output}");
         assert!(fs::read_to_string(root.join("j.xml")).unwrap().contains("<error "));
         assert!(!root.join("store").exists());
+    }
+}
+
+#[test]
+fn a_workload_key_that_loses_against_the_task_is_a_slip() {
+    let Some(root) = &prepare() else { return };
+    let keys = "bin = './node.py'\nsim = true\ntask = '1'\ntest-timeout = 600\npatience = 60\n";
+    write(root, "messenger.toml", format!("{keys}workload = 'lin-kv'"));
+    let slip = "line 6: workload: lin-kv is ignored, because the key `task` tests echo";
+    for (command, status) in [("test", 0), ("test --strict", 254), ("explore --strict", 254)] {
+        assert!(run_in(root, command, status).contains(slip), "{command}");
+    }
+    for command in ["test --task 1", &format!("test {ECHO}"), "grade gossip-glomers --task 1"] {
+        stdout(root, command, "--strict", 0);
+    }
+    write(root, "messenger.toml", format!("{keys}workload = 'echo'"));
+    run_in(root, "test --strict", 0);
+}
+
+#[test]
+fn strict_among_the_arguments_of_a_node_gets_a_note() {
+    let Some(root) = &prepare() else { return };
+    assert!(run_in(root, &format!("test {ECHO} {BIN} -- --strict"), 0).contains("--strict follows `--`"));
+}
+
+#[test]
+fn the_spelling_of_a_missing_folder_changes_no_status() {
+    for folder in ["regressions", "./regressions", "./regressions/"] {
+        let Some(root) = &prepare() else { return };
+        run_in(root, &format!("test --strict --plan {folder} {BIN}"), 255);
+        run_in(root, &format!("explore --strict --seeds 1 {ECHO} --regressions {folder} {BIN}"), 0);
     }
 }
 

@@ -4,6 +4,7 @@ mod addresses;
 mod daily_work;
 mod defaults;
 mod failures;
+mod fairness;
 mod first_mistakes;
 mod gaps;
 mod host_options;

@@ -24,7 +24,7 @@ fn kill_when(root: &Path, words: &str, has_state: impl Fn() -> bool, meanwhile: 
 #[test]
 fn clean_removes_the_folder_of_a_search_only_after_its_kill() {
     let root = &numbered_folder();
-    fs::create_dir_all(root.join("store/explore-2026-12")).unwrap();
+    fs::create_dir_all(root.join("store/explore-1-1767225600")).unwrap();
     fs::write(root.join("node.sh"), "touch started; exec cat > /dev/null").unwrap();
     let entries = || fs::read_dir(root.join("store")).unwrap().count();
     let clean = |words, left| {
@@ -40,7 +40,7 @@ fn clean_removes_the_folder_of_a_search_only_after_its_kill() {
     fs::write(root.join("store/index.html.7.part"), "").unwrap();
     clean("clean --dry-run", 3);
     clean("clean", 1);
-    assert!(root.join("store/explore-2026-12").exists());
+    assert!(root.join("store/explore-1-1767225600").exists());
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Reads the keys of the project file.
 
 use std::fmt::Display;
-use std::{io, slice};
 use std::path::{Path, PathBuf};
 use std::string::FromUtf8Error;
+use std::{io, slice};
 
 use toml::de::{DeTable, DeValue};
 

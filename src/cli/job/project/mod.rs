@@ -161,7 +161,8 @@ fn ignored_workload(entries: &[Entry], given: &Given<'_>) -> Option<String> {
     let tasks = task::select(task_key.words()).ok()?;
     let tested = tasks.iter().filter_map(|task| task.workload()).find(|tested| tested != name)?;
     given.leaves("task").then(|| {
-        let problem = format!("{name} is ignored, because the key `task` tests {tested}: remove one of these keys");
+        let problem =
+            format!("{name} is ignored, because the key `task` tests {tested}: remove one of these keys");
         workload_key.error(problem).to_string()
     })
 }

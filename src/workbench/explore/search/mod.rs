@@ -291,7 +291,8 @@ impl<'a, O: Observer> Search<'a, O> {
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());
         if is_new_unknown {
-            let latency = if self.seeds.swarm.drawn.latency { tried.settings.latency.describe_drawn() } else { None };
+            let latency =
+                if self.seeds.swarm.drawn.latency { tried.settings.latency.describe_drawn() } else { None };
             state.findings.unknown.describe(seed, references.clone(), latency);
         }
         let new_kind = kind.filter(|_| rank == Some(1));

@@ -72,7 +72,8 @@ impl Workload for LinKv {
 
     fn properties(&self) -> Properties {
         Properties {
-            is_in_maelstrom: true, keeps_clients: true,
+            is_in_maelstrom: true,
+            keeps_clients: true,
             form: Form::Registers,
             initial: Some(Initial::Register),
             ..Properties::default()

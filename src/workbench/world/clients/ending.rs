@@ -59,7 +59,9 @@ impl Clients {
         cluster.schedule(cluster.now + time_limit, ClientEvent::FinalTimeLimit);
 
         if self.has_transactions() {
-            for (worker, start) in self.pauses.starts(self.workers.len(), TRANSACTION_PAUSE).into_iter().enumerate() {
+            for (worker, start) in
+                self.pauses.starts(self.workers.len(), TRANSACTION_PAUSE).into_iter().enumerate()
+            {
                 cluster.schedule(cluster.now + start, ClientEvent::FinalStep(worker));
             }
         } else {

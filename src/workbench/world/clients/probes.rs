@@ -78,7 +78,8 @@ impl Probes {
 
     /// Whether a worker's probe has timed out, and was not its last one.
     pub(super) fn will_repeat(&self, worker: usize, node: usize) -> bool {
-        self.has_timed_out[node] && self.probers.iter().any(|prober| prober.worker == worker && prober.probes_left > 0)
+        self.has_timed_out[node]
+            && self.probers.iter().any(|prober| prober.worker == worker && prober.probes_left > 0)
     }
 
     pub(super) fn has_timed_out(&self, node: usize) -> bool {
