@@ -117,8 +117,8 @@ impl<'a> Output<'a> {
     }
 
     /// Returns the line about the latency of a test, if the user has not chosen it. A reduction removes a needless one.
-    pub(super) fn drawn_latency(&self, run: &Run) -> Option<String> {
-        if self.draws_latency { run.world.settings().latency.describe_drawn() } else { None }
+    pub(super) fn drawn_latency(&self, plan: &Plan) -> Option<String> {
+        if self.draws_latency { plan.settings.latency.describe_drawn() } else { None }
     }
 
     pub(super) fn help(&self) -> Option<String> {

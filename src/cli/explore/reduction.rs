@@ -62,7 +62,7 @@ pub(super) fn reduce_and_print(
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
-                screen.group(Rank::Always, output.drawn_latency(&run), 1);
+                screen.group(Rank::Always, output.drawn_latency(&shrunk.plan), 1);
                 if let Some(note) = note {
                     screen.paragraph("note", note);
                 }
@@ -71,7 +71,7 @@ pub(super) fn reduce_and_print(
                 }
             } else {
                 print_text(args, &describe(&failure.plan, &shrunk, took))?;
-                print_latency(output, &run)?;
+                print_latency(output, &shrunk.plan)?;
                 if let Some(note) = note {
                     print_line(args, &format!("  {note}"))?;
                 }
@@ -89,7 +89,7 @@ pub(super) fn reduce_and_print(
             let line =
                 format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
             print_line(args, &line)?;
-            print_latency(output, &run)?;
+            print_latency(output, &failure.plan)?;
             output.report(&run, Size::Unreduced(original))?
         }
         Reduction::Interrupted(smallest) => {
@@ -101,6 +101,7 @@ pub(super) fn reduce_and_print(
             let line =
                 format!("seed {seed} failed once and did not fail again. The report shows that failure.");
             print_line(args, &line)?;
+            print_latency(output, &failure.plan)?;
             print_text(args, &first_summary.unwrap_or_default())?;
             return Ok(Verdict::Unknown);
         }
@@ -111,8 +112,8 @@ pub(super) fn reduce_and_print(
     Ok(Verdict::Invalid)
 }
 
-fn print_latency(output: &Output<'_>, run: &Run) -> io::Result<()> {
-    output.drawn_latency(run).map_or(Ok(()), |latency| print_line(output.args, &format!("  {latency}")))
+fn print_latency(output: &Output<'_>, plan: &Plan) -> io::Result<()> {
+    output.drawn_latency(plan).map_or(Ok(()), |latency| print_line(output.args, &format!("  {latency}")))
 }
 
 /// Adds how far a plan was reduced, and the steps of a small test or else its faults.

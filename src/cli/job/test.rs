@@ -17,7 +17,7 @@ use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::{Results, effects, purpose, unobserved_effect};
+use crate::workbench::verdict::{Observations, effects, purpose};
 use crate::workbench::workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -144,10 +144,11 @@ impl<'a> Job<'a> {
     }
 
     /// Returns a gap for each effect that a passed test has not shown. A reduced plan has only what its failure needs.
-    pub(in crate::cli) fn unobserved(&self, results: &Results) -> Gaps {
+    pub(in crate::cli) fn unobserved(&self, world: &World) -> Gaps {
         let mut gaps = Gaps::default();
         if !self.plan.may_be_reduced() {
-            gaps.extend(results.notes.iter().filter_map(|note| unobserved_effect(note)).map(Gap::Unobserved));
+            let missing = Observations::of(world.history()).missing;
+            gaps.extend(missing.into_iter().map(|effect| Gap::Unobserved(effect.to_owned())));
         }
         gaps
     }

@@ -201,7 +201,7 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
             // A later test can still show an effect, so only the last one gets these gaps.
-            self.unobserved.add_test(&job.unobserved(&results), seed, number == 1);
+            self.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
             if number == job.count {
                 outcome.gaps.extend(mem::take(&mut self.unobserved));
             }

@@ -2,7 +2,8 @@
 //!
 //! A test ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
 //!
-//! - A *storm*: one instant has far more messages than its operations can cause.
+//! - A *storm*: one instant has far more messages than its operations can cause. So has a test in which many steps reach
+//!   the maximum delay while no request is open, as if messages circle in a network with a latency.
 //! - An *exchange*: nodes have not waited for long, no request is open, and their messages go on while the clock is held.
 //!   Messages that timers cause end then, however many they are.
 //! - A *loop*: a node writes in turn after turn, and never waits.
@@ -18,10 +19,12 @@ use std::mem;
 
 use serde::Deserialize;
 
-use super::cost::{Cost, Delays, TIME_PER_MESSAGE};
+use super::cost::{CHARGED_MAX, Cost, DELAY_MAX, Delays, TIME_PER_MESSAGE};
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::BodyHeader;
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::thousands;
 use crate::workbench::world::World;
 
@@ -33,6 +36,9 @@ const INSTANT_MAX: Duration = Duration::from_millis(100);
 
 /// Maximum messages at one instant, in addition to those of recent operations. Also the maximum of a loop.
 const MESSAGES_MAX: usize = 50_000;
+
+/// Maximum messages of a test beyond the maximum delay, while no request is open, in addition to those of all operations.
+const SURPLUS_MAX: usize = 300_000;
 
 /// Number of instants for which an operation counts as recent, and the least number of messages that it may cause.
 const RECENT_INSTANTS: usize = 4;
@@ -47,8 +53,8 @@ const HOLD_AFTER: usize = 20_000;
 /// Maximum steps while the clock is held.
 const HELD_STEPS_MAX: usize = 10_000;
 
-/// The cost of messages counts as the cause of a timeout if it has taken this much of the client's time.
-const BLAMED_COST: Duration = Duration::from_secs(1);
+/// The cost of messages counts as the cause of a timeout if it has taken at least one in this many parts of that time.
+const BLAMED_PART: u32 = 5;
 
 /// Minimum messages in each turn of a loop, and its minimum number of turns.
 const LOOP_MESSAGES_MIN: usize = 100;
@@ -78,6 +84,8 @@ pub(super) struct Flood {
     /// Messages since all nodes last waited for a later time, and the steps since then in which the clock was held.
     restless: usize,
     held_steps: usize,
+    /// The messages that count for [`SURPLUS_MAX`].
+    surplus: usize,
     /// The beginning of this instant, and its messages.
     instant: Instant,
     messages: usize,
@@ -156,7 +164,7 @@ impl Flood {
             self.loops.remove(&node);
         }
 
-        if self.messages > self.messages_max(world) {
+        if self.messages > MESSAGES_MAX + messages_of(world.history().len() - self.operations[0], world) {
             self.fail_for_endless(world, &format!("{} messages at one instant", thousands(self.messages)));
         }
     }
@@ -168,19 +176,13 @@ impl Flood {
         world.end_at_limit(node, "messages at one instant", reason);
     }
 
-    /// In a correct broadcast, each node can send a value to each other node, which responds.
-    fn messages_max(&self, world: &World) -> usize {
-        let per_operation = (2 * world.settings().nodes.pow(2)).max(MESSAGES_PER_OPERATION);
-        MESSAGES_MAX + per_operation * (world.history().len() - self.operations[0])
-    }
-
     /// Ends a test that lacks responses, if a loop or the cost of messages can be the cause.
     pub(super) fn explain_missing_responses(&mut self, world: &mut World) {
         if let Some((&node, _)) = self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER) {
             return self.fail_for_loop(world, node);
         }
         // A missing response to `init` is a failure of the world, and no timeout of a client.
-        if world.failure().is_some() && self.delays.sum() >= BLAMED_COST {
+        if world.failure().is_some() && self.delays.sum() >= world.client_timeout() / BLAMED_PART {
             self.cost_of_timeout = Some(self.delays.sum());
         }
         if let Some(cost) = self.cost_of_timeout {
@@ -193,13 +195,18 @@ impl Flood {
         let (now, timeout) = (world.now(), world.client_timeout());
         self.delays.keep_last(timeout, now);
         let has_timed_out = mem::replace(&mut self.timeouts, world.timeouts()) < world.timeouts();
-        if !has_timed_out || self.delays.sum() < BLAMED_COST {
+        if !has_timed_out || self.delays.sum() < timeout / BLAMED_PART {
             return;
         }
 
         self.cost_of_timeout = Some(self.delays.sum());
         // Timeouts are usual after a fault. They matter only if the test lacks responses in the end.
-        if world.faults().iter().all(|fault| fault.to.is_some_and(|to| to + timeout < now)) {
+        if world
+            .faults()
+            .iter()
+            .filter(|fault| can_stop_nodes(fault))
+            .all(|fault| fault.to.is_some_and(|to| to + timeout < now))
+        {
             self.explain_missing_responses(world);
         }
     }
@@ -246,7 +253,8 @@ impl Flood {
         let client_messages = world.journal().clients.sent;
         let has_served = mem::replace(&mut self.client_messages, client_messages) < client_messages;
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
-        let has_fault = world.active_faults().next().is_some();
+        let has_fault =
+            world.faults().iter().filter(|fault| can_stop_nodes(fault)).any(|fault| fault.to.is_none());
         let is_held = self.restless > HOLD_AFTER
             && (world.is_over() || !(has_fault || has_served || world.awaits_response()));
 
@@ -255,6 +263,9 @@ impl Flood {
         let next = now + wait + delay;
         if delay > Duration::ZERO && !has_fault {
             self.delays.add(next, delay);
+            if delay == DELAY_MAX && !world.awaits_response() {
+                self.surplus += (messages - CHARGED_MAX) as usize;
+            }
         }
 
         let network = &mut world.network().network;
@@ -268,6 +279,11 @@ impl Flood {
 
         if self.held_steps > HELD_STEPS_MAX {
             self.fail_for_endless(world, &format!("{} messages without a wait", thousands(self.restless)));
+        } else if self.surplus > SURPLUS_MAX + messages_of(world.history().len(), world) {
+            self.fail_for_endless(
+                world,
+                &format!("{} messages while no request was open", thousands(self.surplus)),
+            );
         }
         if next > now + LATENCY_MIN && next >= self.instant + world.settings().latency.mean.min(INSTANT_MAX) {
             self.begin_instant(next, world.history().len());
@@ -284,4 +300,16 @@ impl Flood {
             self.sample.clear();
         }
     }
+}
+
+/// Returns how many messages operations may cause. In a correct broadcast, each node can send a value to each other node,
+/// which responds.
+fn messages_of(operations: usize, world: &World) -> usize {
+    let nodes = world.settings().nodes;
+    operations * (2 * nodes.pow(2)).max(MESSAGES_PER_OPERATION)
+}
+
+/// Whether a fault can explain retries and timeouts. A partition does nothing to nodes that only call services.
+fn can_stop_nodes(window: &Window) -> bool {
+    window.fault != Fault::Partition || window.effect > 0
 }

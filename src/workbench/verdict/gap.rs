@@ -109,10 +109,9 @@ impl Gap {
     /// Returns the gap of a test in which Maelstrom would have stopped reading the output of a node.
     pub(crate) fn of_late_response(world: &World) -> Option<Self> {
         let (node, at) = world.response_to_closed_client()?;
-        let properties = world.workload().properties();
-        let is_test_of_maelstrom = properties.is_in_maelstrom
+        let is_test_of_maelstrom = world.workload().properties().is_in_maelstrom
             && world.faults().iter().all(|window| window.fault == Fault::Partition);
-        (is_test_of_maelstrom && !properties.keeps_clients).then(|| {
+        is_test_of_maelstrom.then(|| {
             Self::LateResponse(format!(
                 "n{node} responded at {}, after the timeout of its client; Maelstrom then reads nothing more from the node",
                 Seconds(at)

@@ -16,11 +16,12 @@ const REMOTE_WRITE: &str = "a read of a value that a transaction on another node
 const REMOTE_ELEMENT: &str = "a dequeue of an element that was enqueued on another node";
 const COMMITTED_OFFSET: &str = "a committed offset above 0 in a response to list_committed_offsets";
 
-/// What a history shows. An effect that it cannot show, such as replication with one node, is in neither list.
+/// What a history shows. An effect that it cannot show, such as replication with one node, is in no list.
 #[derive(Default)]
 pub(crate) struct Observations {
     pub(crate) observed: Vec<&'static str>,
-    /// A sentence for each missing effect.
+    pub(crate) missing: Vec<&'static str>,
+    /// A sentence for each missing effect that no other one implies.
     pub(super) notes: Vec<String>,
 }
 
@@ -47,15 +48,20 @@ impl Observations {
         if is_observed {
             self.observed.push(effect);
         } else {
-            self.notes.push(format!("{NEVER_OBSERVED}{effect}"));
+            self.add_missing(effect, "");
         }
+    }
+
+    fn add_missing(&mut self, effect: &'static str, details: &str) {
+        self.missing.push(effect);
+        self.notes.push(format!("{NEVER_OBSERVED}{effect}{details}"));
     }
 
     /// The effect is missing if the clients only read or dequeue.
     fn any_write(&mut self, history: &[Invocation]) {
         let Some(f) = history.first().map(|first| first.operation.f) else { return };
         if matches!(f, READ | "dequeue") && history.iter().all(|other| other.operation.f == f) {
-            self.notes.push(format!("{NEVER_OBSERVED}{A_WRITE}; each operation is a {f}"));
+            self.add_missing(A_WRITE, &format!("; each operation is a {f}"));
         } else {
             self.observed.push(A_WRITE);
         }
@@ -79,9 +85,10 @@ impl Observations {
         if writes > 0 {
             let [reads, writes] =
                 [counted(successful_reads(history).count(), "read"), counted(writes, "write")];
-            self.notes.push(format!(
-                "{NEVER_OBSERVED}{CHANGED_READ}; all {reads} returned the same, with {writes} between them"
-            ));
+            self.add_missing(
+                CHANGED_READ,
+                &format!("; all {reads} returned the same, with {writes} between them"),
+            );
         }
     }
 
@@ -117,6 +124,8 @@ impl Observations {
         self.add(FOREIGN_WRITE, is_foreign);
         if is_foreign && has_several_nodes {
             self.add(REMOTE_WRITE, is_remote);
+        } else if has_several_nodes {
+            self.missing.push(REMOTE_WRITE);
         }
     }
 

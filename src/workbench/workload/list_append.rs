@@ -48,7 +48,7 @@ impl Workload for ListAppend {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
-            keeps_clients: true,
+            keeps_client_after: &["txn"],
             order: Order::ByModels,
             form: Form::Transactions,
             ..Properties::default()

@@ -7,8 +7,8 @@ use crate::workbench::environment::settings::Settings;
 pub struct Properties {
     /// Whether Maelstrom has a workload with this name.
     pub(crate) is_in_maelstrom: bool,
-    /// Whether Maelstrom keeps a client after an indeterminate operation. Otherwise it closes that client.
-    pub(crate) keeps_clients: bool,
+    /// The kinds of operations after whose timeout Maelstrom keeps the client. After any other, it closes the client.
+    pub(crate) keeps_client_after: &'static [&'static str],
     pub(crate) order: Order,
     pub(crate) form: Form,
     /// The part of the state before the first operation that the checker takes from the settings.

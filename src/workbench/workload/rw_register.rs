@@ -50,7 +50,7 @@ impl Workload for RwRegister {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
-            keeps_clients: true,
+            keeps_client_after: &["txn"],
             order: Order::ByModels,
             form: Form::Transactions,
             initial: Some(Initial::Register),

@@ -34,7 +34,7 @@ impl Workload for UniqueIds {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
-            keeps_clients: true,
+            keeps_client_after: &["generate"],
             order: Order::Ignored,
             ..Properties::default()
         }

@@ -429,7 +429,7 @@ impl World {
         &self.clients.unexpected.late
     }
 
-    /// The node and the time of the first late response to a client that an indeterminate operation has closed.
+    /// The node and the time of the first late response to a client that Maelstrom would have closed.
     pub(crate) const fn response_to_closed_client(&self) -> Option<(usize, Instant)> {
         self.clients.unexpected.first_to_closed
     }

@@ -39,14 +39,15 @@ def reply(request, **fields):
     body = request.pop("body", None)
     if not body:
         return
-    if body["type"] == "broadcast":
-        values.append(body["message"])
+    values.extend(body[name] for name in ("message", "element") if name in body)
+    me["has_topology"] = me.get("has_topology") or body["type"] == "topology"
     for step in body.get("txn", []):
         if step[0] == "w":
             registers[step[1]] = step[2]
         else:
             step[2] = registers.get(step[1])
-    results = {"read": {"messages": values}, "generate": {"id": time.monotonic()}}.get(body["type"], {})
+    read = {"messages" if me["has_topology"] else "value": values}
+    results = {"read": read, "generate": {"id": time.monotonic()}}.get(body["type"], {})
     fields = fields or {**results, **{name: body[name] for name in ("echo", "txn") if name in body}}
     send(request["src"], **{"type": body["type"] + "_ok", **fields, "in_reply_to": body["msg_id"]})
 
@@ -58,6 +59,19 @@ def on_alone(request):
 def on_many_reads(request):
     for key in range(200):
         call("lin-kv", lambda _, key=key: key == 199 and reply(request), type="read", key=key)
+
+
+def on_endless(request):
+    call("lin-kv", lambda _: on_endless(request), type="read", key=0)
+
+
+def on_circle(request):
+    """Each request starts 500 messages, which two nodes pass back and forth."""
+    is_request = request["body"]["type"] != "ball"
+    for _ in range(500 if is_request else 1):
+        send(peers()[0], type="ball")
+    if is_request:
+        reply(request)
 
 
 def on_impatient(request):

@@ -34,6 +34,22 @@ fn the_cost_of_many_calls_delays_no_message_by_more_than_10_ms() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_timeout_from_the_cost_is_unknown_also_during_a_partition_without_effect() {
+    let Some(root) = &prepare() else { return };
+    let test = "test -w lin-kv --node-count 2 --latency 0 --availability total --fault partition_n0|n1_at_0s --seed 1";
+    assert!(stdout(root, &format!("{test} {BIN} endless"), "", 2).contains("a message costs 100 µs"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn messages_that_circle_with_a_latency_end_the_test() {
+    let Some(root) = &prepare() else { return };
+    let output = run_in(root, &format!("test -w echo --node-count 2 --latency 1 --seed 1 {BIN} circle"), 2);
+    assert!(output.contains("while no request was open, most often of type \"ball\""), "{output}");
+}
+
+#[test]
 fn probes_do_not_keep_colliding() {
     let Some(root) = &prepare() else { return };
     // The pause excuses the timeouts of the operations, so the probes decide the verdict.
@@ -95,6 +111,8 @@ fn a_late_response_is_a_gap_where_maelstrom_has_closed_the_client() {
     write_suite(root, &format!("seeds = 2\ntest = '{flags}'"));
     let graded = stdout(root, &format!("grade suite.toml {BIN} late broadcast"), "--strict", 2);
     assert!(graded.contains("late response: in seed 1, ") && !graded.contains("in seed 2"), "{graded}");
+    let late_read = format!("test -w g-set --node-count 1 --time-limit 9 --seed 1 {BIN} late read");
+    assert!(stdout(root, &late_read, "--strict", 2).contains("late response: "));
 
     for harmless in [
         format!("test {flags} --seed 1 {BIN} late read"),

@@ -66,6 +66,7 @@ impl Workload for Kafka {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
+            keeps_client_after: &["assign"],
             order: Order::Ignored,
             copies_results: true,
             ..Properties::default()

@@ -73,7 +73,7 @@ impl Workload for LinKv {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
-            keeps_clients: true,
+            keeps_client_after: &["read", "write", "cas"],
             form: Form::Registers,
             initial: Some(Initial::Register),
             ..Properties::default()

@@ -85,6 +85,9 @@ impl Clients {
         response: &Response<'_>,
     ) -> Result<(), ProtocolError> {
         let &Response { client, in_reply_to, line, .. } = response;
+        if self.unexpected.is_to_closed(client, in_reply_to) {
+            self.unexpected.first_to_closed.get_or_insert((response.node, cluster.now));
+        }
         match self.roles.get(client).copied().unwrap_or(Role::INIT) {
             Role::Setup(node) if in_reply_to == Some(1) => {
                 return self.handle_setup_response(cluster, node, response);
@@ -104,9 +107,6 @@ impl Clients {
                 }
             }
             Role::Closed { sent } => {
-                if self.unexpected.is_late(client, in_reply_to) {
-                    self.unexpected.first_to_closed.get_or_insert((response.node, cluster.now));
-                }
                 if self.unexpected.note(client, sent, in_reply_to, line) {
                     self.probes.note_response(response.node);
                 }
@@ -184,6 +184,12 @@ impl Clients {
         self.unexpected.note_timeout(client_number, msg_id);
 
         let operation = self.operations.operation(invocation);
+        // Maelstrom sends no probes.
+        if !self.operations.history[invocation].is_probe
+            && !self.workload.properties().keeps_client_after.contains(&operation.f)
+        {
+            self.unexpected.closed.insert(client_number);
+        }
         let step = client.failed(operation, &CallFailure::Timeout, &mut self.request_body);
         self.take_step(cluster, worker, invocation, step);
     }

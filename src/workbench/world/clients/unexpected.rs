@@ -10,7 +10,9 @@ use crate::workbench::cluster::UnexpectedReplies;
 pub(crate) struct Unexpected {
     /// Responses after the client's timeout.
     pub(crate) late: UnexpectedReplies,
-    /// The node and the time of the first such response to a client that was closed.
+    /// The clients that Maelstrom would have closed after a timeout.
+    pub(super) closed: BTreeSet<usize>,
+    /// The node and the time of the first late response to such a client.
     pub(crate) first_to_closed: Option<(usize, Instant)>,
     /// Second and later responses to a request.
     pub(crate) repeated: UnexpectedReplies,
@@ -28,8 +30,10 @@ impl Unexpected {
         self.timed_out.insert((client, msg_id));
     }
 
-    pub(super) fn is_late(&self, client: usize, in_reply_to: Option<u64>) -> bool {
-        in_reply_to.is_some_and(|msg_id| self.timed_out.contains(&(client, msg_id)))
+    /// Whether a response is late, and Maelstrom would have closed its client.
+    pub(super) fn is_to_closed(&self, client: usize, in_reply_to: Option<u64>) -> bool {
+        self.closed.contains(&client)
+            && in_reply_to.is_some_and(|msg_id| self.timed_out.contains(&(client, msg_id)))
     }
 
     /// Counts a response to a client that has sent this many requests. Returns whether the response matches a request.
