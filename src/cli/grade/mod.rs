@@ -61,6 +61,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
     line.warn(slips::ignored_values(&line.flags, &line.typed))?;
+    line.warn(slips::flag_after_hyphens(&["--strict"], &line.typed))?;
     note_unearned_points(args, line, &submissions, &tasks)?;
 
     let stop = Arc::new(Stop::default());

@@ -82,7 +82,7 @@ pub(in crate::cli) fn find(args: &JobArgs, flags: &Flags, typed: &[OsString]) ->
         unused_names(flags),
         unused_models(args, flags, typed),
         stray_words(args),
-        flag_after_hyphens(typed),
+        flag_after_hyphens(&NOT_OF_NODES, typed),
     ];
     slips.into_iter().flatten().chain(ignored_values(flags, typed)).collect()
 }
@@ -166,9 +166,10 @@ fn is_script(path: &Path) -> bool {
     path.extension().is_some_and(|extension| known.any(|known| extension == *known))
 }
 
-fn flag_after_hyphens(typed: &[OsString]) -> Option<String> {
+/// Describes the first of these flags that is among the arguments for the nodes.
+pub(in crate::cli) fn flag_after_hyphens(names: &[&str], typed: &[OsString]) -> Option<String> {
     let node_args = &typed[typed.iter().position(|word| word == NODE_ARGS)? + 1..];
-    let name = NOT_OF_NODES.into_iter().find(|name| !values_of(name, node_args).is_empty())?;
+    let name = names.iter().find(|name| !values_of(name, node_args).is_empty())?;
     Some(format!("{name} follows `--`, so it is an argument for the nodes"))
 }
 

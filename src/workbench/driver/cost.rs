@@ -62,6 +62,11 @@ impl Delays {
         }
     }
 
+    pub(super) fn since(&self, start: Instant) -> Duration {
+        let later = self.list.iter().rev().take_while(|(at, _)| *at > start);
+        later.fold(Duration::ZERO, |sum, &(_, delay)| sum + delay)
+    }
+
     pub(super) const fn sum(&self) -> Duration {
         self.sum
     }

@@ -9,7 +9,7 @@
 //! - A *loop*: a node writes in turn after turn, and never waits.
 //!
 //! While a request is open, its response can end the messages, so their [cost](super::cost) moves the clock. If that
-//! makes a client time out, the verdict is unknown too.
+//! makes a request time out, the verdict is unknown too.
 //!
 //! Nodes do not wait while a message with the local latency is in transit. The clock cannot be held for such messages, so
 //! that latency is skipped after many messages without a wait.
@@ -26,6 +26,7 @@ use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::BodyHeader;
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::thousands;
+use crate::workbench::verdict::lacks_successes;
 use crate::workbench::world::World;
 
 /// The latency of a network without delay. Steps of this length count as one instant.
@@ -56,6 +57,9 @@ const HELD_STEPS_MAX: usize = 10_000;
 /// The cost of messages counts as the cause of a timeout if it has taken at least one in this many parts of that time.
 const BLAMED_PART: u32 = 5;
 
+/// A node can have a deadline of its own. Few are shorter than this.
+const DEADLINE_MIN: Duration = Duration::from_millis(100);
+
 /// Minimum messages in each turn of a loop, and its minimum number of turns.
 const LOOP_MESSAGES_MIN: usize = 100;
 const LOOP_TURNS_MIN: usize = 3;
@@ -78,6 +82,8 @@ pub(super) struct Flood {
     delays: Delays,
     /// Their sum at a timeout that they can have caused.
     cost_of_timeout: Option<Duration>,
+    /// Their sum during an operation that its node has given up.
+    cost_of_error: Option<Duration>,
     /// The numbers of timeouts, and of messages from and to clients, at the last step.
     timeouts: u64,
     client_messages: u64,
@@ -211,11 +217,28 @@ impl Flood {
         }
     }
 
+    /// Ends a complete test that lacks successes, if the cost of messages can have made a node give up an operation.
+    pub(super) fn explain_errors(&mut self, world: &mut World) {
+        self.check_errors(world);
+        if let Some(cost) = self.cost_of_error
+            && world.failure().is_none()
+            && lacks_successes(world)
+        {
+            self.fail_for_cost(world, cost);
+        }
+    }
+
+    fn check_errors(&mut self, world: &mut World) {
+        if let (Some(invoked), None) = (world.take_refused(), self.cost_of_error) {
+            self.cost_of_error = Some(self.delays.since(invoked)).filter(|&cost| cost >= DEADLINE_MIN);
+        }
+    }
+
     fn fail_for_cost(&self, world: &mut World, cost: Duration) {
         let (node, kind) = self.main_sender(world);
         let reason = format!(
-            "nodes send without end, or for longer than a timeout{kind}. In virtual time a message costs {} µs, which took \
-             {:.1} s before a client timed out: send fewer messages, or test in real time",
+            "a request timed out after virtual time had charged {} µs for each message, {:.1} s in all: nodes send without \
+             end, or send messages for longer than a timeout{kind}. If they are correct, test in real time",
             TIME_PER_MESSAGE.as_micros(),
             cost.as_secs_f64()
         );
@@ -250,6 +273,7 @@ impl Flood {
 
     /// Returns the time of the next step. The next event is `due`.
     pub(super) fn next_time(&mut self, world: &mut World, now: Instant, due: Instant) -> Instant {
+        self.check_errors(world);
         let client_messages = world.journal().clients.sent;
         let has_served = mem::replace(&mut self.client_messages, client_messages) < client_messages;
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
@@ -296,7 +320,7 @@ impl Flood {
         self.messages = 0;
         self.operations.rotate_left(1);
         self.operations[RECENT_INSTANTS - 1] = operations;
-        if !self.is_suspicious() && self.cost_of_timeout.is_none() {
+        if !self.is_suspicious() && self.cost_of_timeout.or(self.cost_of_error).is_none() {
             self.sample.clear();
         }
     }

@@ -445,6 +445,7 @@ impl Test<'_> {
 
     /// If responses are missing, notes what the unresponsive nodes wait for, and whether a wait ends in real time.
     fn examine_silence(&mut self, world: &mut World) -> io::Result<()> {
+        self.flood.explain_errors(world);
         if !lacks_responses(world) && world.refused_writes().is_empty() {
             return Ok(());
         }

@@ -388,8 +388,13 @@ pub(crate) fn lacks_responses(world: &World) -> bool {
         return false;
     }
 
+    lacks_successes(world) || !world.silent_nodes().is_empty()
+}
+
+/// Whether too few operations have succeeded for a valid test.
+pub(crate) fn lacks_successes(world: &World) -> bool {
     let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
-    stats.verdict != Verdict::Valid || !world.silent_nodes().is_empty() || !unread_nodes(world).is_empty()
+    stats.verdict != Verdict::Valid || !unread_nodes(world).is_empty()
 }
 
 /// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits

@@ -220,6 +220,11 @@ impl World {
         self.clients.unexpected.timeouts
     }
 
+    /// Returns the start of an operation that a node has given up since the last call, with an error such as a timeout.
+    pub(crate) const fn take_refused(&mut self) -> Option<Instant> {
+        self.clients.refused.take()
+    }
+
     /// Handles a line that a node wrote.
     pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
         let Self { cluster, clients, .. } = self;

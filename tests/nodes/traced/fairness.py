@@ -65,6 +65,16 @@ def on_endless(request):
     call("lin-kv", lambda _: on_endless(request), type="read", key=0)
 
 
+def on_deadline(request, calls=0):
+    """Gives up unless 150 calls in a row take less than half a second."""
+    if calls == 0:
+        after(0.5, lambda: reply(request, type="error", code=0))
+    if calls == 150:
+        reply(request)
+    else:
+        call("lin-kv", lambda _: on_deadline(request, calls + 1), type="read", key=0)
+
+
 def on_circle(request):
     """Each request starts 500 messages, which two nodes pass back and forth."""
     is_request = request["body"]["type"] != "ball"

@@ -38,7 +38,14 @@ fn the_cost_of_many_calls_delays_no_message_by_more_than_10_ms() {
 fn a_timeout_from_the_cost_is_unknown_also_during_a_partition_without_effect() {
     let Some(root) = &prepare() else { return };
     let test = "test -w lin-kv --node-count 2 --latency 0 --availability total --fault partition_n0|n1_at_0s --seed 1";
-    assert!(stdout(root, &format!("{test} {BIN} endless"), "", 2).contains("a message costs 100 µs"));
+    assert!(stdout(root, &format!("{test} {BIN} endless"), "", 2).contains("100 µs for each message"));
+}
+
+#[test]
+fn a_deadline_of_the_node_that_the_cost_exceeds_is_unknown() {
+    let Some(root) = &prepare() else { return };
+    let test = "test -w echo --node-count 1 --concurrency 100 --rate 100000 --time-limit 0.012 --latency 0 --availability total";
+    assert!(run_in(root, &format!("{test} --seed 1 {BIN} deadline"), 2).contains("100 µs for each message"));
 }
 
 #[test]
@@ -87,7 +94,7 @@ fn with_an_odd_seed_a_partition_begins_with_the_first_request() {
     for seed in 1..=4 {
         run_in(root, &format!("test --task 3c --sim --seed {seed}"), 0);
         let first = latest(root, "plan.json")[0]["faults"][0].to_string();
-        assert_eq!(first.contains(" at 0.01s "), seed % 2 == 1, "{first}");
+        assert_eq!(first.contains(" at 10ms "), seed % 2 == 1, "{first}");
     }
 }
 

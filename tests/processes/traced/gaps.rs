@@ -302,7 +302,10 @@ fn a_workload_key_that_loses_against_the_task_is_a_slip() {
 #[test]
 fn strict_among_the_arguments_of_a_node_gets_a_note() {
     let Some(root) = &prepare() else { return };
-    assert!(run_in(root, &format!("test {ECHO} {BIN} -- --strict"), 0).contains("--strict follows `--`"));
+    for command in ["test", "explore --seeds 1", "grade gossip-glomers"] {
+        let output = run_in(root, &format!("{command} --task 1 {BIN} -- --strict"), 0);
+        assert!(output.contains("--strict follows `--`"), "{output}");
+    }
 }
 
 #[test]

@@ -144,7 +144,7 @@ fn a_failed_compare_and_set_that_is_not_retried() {
 
 #[test]
 fn an_exception_that_a_starting_node_handles_is_no_cause() {
-    let parts = ["note: on stderr of n0", "FileNotFoundError", "why: n1 sent", "help: send each value again"];
+    let parts = ["note: on stderr of n0", "FileNotFoundError", "why: n0 sent", "help: send each value again"];
     assert_failure(
         "handled-exception",
         "broadcast",

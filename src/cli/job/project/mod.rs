@@ -19,10 +19,10 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
-use super::task;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
+use crate::workbench::grade::{GOSSIP_GLOMERS, Suite};
 use crate::workbench::{traced, workload};
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
@@ -158,7 +158,8 @@ fn ignored_workload(entries: &[Entry], given: &Given<'_>) -> Option<String> {
     let (task_key, workload_key) = (find(entries, "task")?, find(entries, "workload")?);
     let name = workload_key.text().ok()?;
     let name = workload::by_name(name).map_or(name, |workload| workload.name());
-    let tasks = task::select(task_key.words()).ok()?;
+    let suite = Suite::built_in(GOSSIP_GLOMERS)?;
+    let tasks = suite.select(task_key.words()).ok()?;
     let tested = tasks.iter().filter_map(|task| task.workload()).find(|tested| tested != name)?;
     given.leaves("task").then(|| {
         let problem =

@@ -64,6 +64,8 @@ pub(crate) struct Clients {
     joining: BTreeMap<usize, usize>,
     pub(crate) operations: Operations,
     pub(crate) unexpected: Unexpected,
+    /// The start of the latest operation that got an error such as a timeout of its node.
+    pub(crate) refused: Option<Instant>,
     pub(crate) probes: Probes,
     pub(crate) progress: Progress,
 }
@@ -203,6 +205,7 @@ impl Clients {
             due: 0,
             joining: BTreeMap::new(),
             unexpected: Unexpected::default(),
+            refused: None,
             probes: Probes::new(settings.node_numbers().end),
             progress: Progress::default(),
             settings,

@@ -100,6 +100,7 @@ impl Clients {
                     self.probes.note_unresponsive(probe.node, cluster.nodes[probe.node].is_slow);
                 } else if !is_served(probe) && !is_excused {
                     progress.refusals.push(last);
+                    progress.refusals.sort_by_key(|&probe| self.operations.history[probe].node);
                 }
                 progress.waiting.remove(index);
                 return progress.waiting.is_empty();

@@ -5,10 +5,12 @@ use std::mem;
 use super::operations::Operations;
 use super::schedule::{Free, TICK};
 use super::script::Script;
-use super::{ClientEvent, Clients, Cluster, Phase, Role, Worker, schedule_operation, schedule_worker};
+use super::{
+    ClientEvent, Clients, Cluster, Phase, Role, Worker, is_served, schedule_operation, schedule_worker,
+};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
-use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
 use crate::workbench::workload::{GeneratorContext, Step};
 
 impl Clients {
@@ -135,6 +137,10 @@ impl Clients {
     ) {
         let is_indeterminate = outcome.completion() == Completion::Info;
         self.operations.complete(worker, invocation, outcome, cluster.now);
+        let ended = &self.operations.history[invocation];
+        if matches!(ended.error, Some(ErrorKind::Code(_))) && !is_served(ended) {
+            self.refused = Some(ended.interval.invoked);
+        }
         if self.phase != Phase::Writing {
             cluster.journal.events.complete(cluster.now, invocation);
         }
