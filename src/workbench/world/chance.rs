@@ -8,6 +8,9 @@ pub(crate) const SEEDS_MAX: u32 = 60;
 /// The accepted probability that all seeds pass although the bug remains.
 const MISSES_MAX: f64 = 0.05;
 
+/// The rate is measured before the edit, and other timers can lower it. This factor allows for half the rate.
+const MARGIN: u32 = 2;
+
 /// The field `seeds` of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -25,7 +28,8 @@ pub(crate) struct Chance {
 impl Chance {
     pub(crate) fn new(tried: u32, failed: u32) -> Self {
         let with = |needed| Self { needed, tried, failed };
-        (1..SEEDS_MAX).map(with).find(|chance| chance.is_enough()).unwrap_or(with(SEEDS_MAX))
+        let enough = (1..SEEDS_MAX).find(|&seeds| with(seeds).is_enough()).unwrap_or(SEEDS_MAX);
+        with((enough * MARGIN).min(SEEDS_MAX))
     }
 
     /// Whether the seeds miss a remaining bug in at most one run of twenty.
@@ -47,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_remaining_bug_is_missed_in_about_one_run_of_twenty() {
+    fn a_remaining_bug_is_missed_in_at_most_one_run_of_twenty() {
         let mut rng = fastrand::Rng::with_seed(1);
         for rate in [0.1, 0.2, 0.5, 0.8] {
             let mut failures = |seeds: u32| (0..seeds).map(|_| u32::from(rng.f64() < rate)).sum::<u32>();
@@ -56,7 +60,7 @@ mod tests {
                 failures(chance.needed) == 0
             };
             let misses = (0..2000).filter(is_missed).count();
-            assert!((20..=140).contains(&misses), "{misses} of 2000 at the rate {rate}");
+            assert!(misses <= 100, "{misses} of 2000 at the rate {rate}");
         }
     }
 
