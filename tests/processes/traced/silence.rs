@@ -156,7 +156,7 @@ fn an_earlier_fault_does_not_explain_a_timeout_in_a_chain() {
     // With a latency, the request would time out before its calls are a long chain.
     let options = "--node-count 2 --time-limit 12 --availability total --latency 0";
     let fault = "pause n1 at 1s for 100ms";
-    let Some((status, stdout)) = test_with_fault(options, fault, &["late_chain", "24000"]) else { return };
+    let Some((status, stdout)) = test_with_fault(options, fault, &["late_chain", "34000"]) else { return };
     assert!(status == Some(UNKNOWN) && stdout.contains("for longer than a timeout"), "{stdout}");
 }
 
