@@ -6,34 +6,25 @@ use fastrand::Rng;
 
 use super::fault::{Action, Crash, Cut, Fault, Links, Loss, Skew, node_list};
 use super::partition::Shape;
-use super::scenario::Scenario;
+use super::scenario::{Aim, LinkTargets, Paces, Scenario, Targets, WHOLE_TEST};
 use super::settings::{SearchOptions, TimeScale};
 use crate::time::Duration;
 
-/// The fraction of messages or calls that a fault affects, and the fractions of a varied fault.
+/// The fraction of messages or calls that a fault affects, unless faults vary.
 const RATE: f64 = 0.2;
-const RATES: [f64; 4] = [0.1, 0.3, 0.6, 1.0];
 
 /// The delay of messages in milliseconds. With 100 ms, most messages that are sent together arrive in another order.
 const DELAY: u64 = 100;
-const DELAYS: [u64; 5] = [20, 100, 400, 1_000, 3_000];
 
 /// The longest delay of the copy of a message in a varied test, in milliseconds.
 const COPY_DELAYS: [u64; 4] = [0, 300, 1_000, 3_000];
-
-/// The same in the scenarios with late copies: longer than two changes of the leader.
-const LATE_COPY_DELAY: u64 = 4_000;
 
 /// The longest stall of a thread, in milliseconds.
 const STALLS: [u64; 4] = [5, 20, 20, 100];
 const SHORT_STALL: u64 = 5;
 
-/// The offsets of a clock in milliseconds, and its drifts in percent. Leases assume that drift is small.
-const OFFSETS: [i64; 4] = [30, 300, 1_500, 10_000];
+/// The drifts of a clock in percent. Leases assume that drift is small.
 const DRIFTS: [f64; 2] = [0.1, 1.0];
-
-/// The offsets in [`Scenario::ClockJumps`]: longer than the usual margin of a lease.
-const JUMPS: [i64; 2] = [1_500, 10_000];
 
 /// Maximum calls that change files between the start of a crash and the crash.
 const WRITES_MAX: u32 = 6;
@@ -94,16 +85,15 @@ impl Draw<'_> {
         } else {
             self.one_of(STALLS)
         });
-        // Stalls are slow to run, but not those of a paused node.
         let is_stalled =
-            |node: &usize| self.options.scenario != Scenario::ExpiredCalls || !self.free.contains(node);
+            |node: &usize| !self.options.scenario.stalls_only_paused_nodes || !self.free.contains(node);
         let nodes: Vec<_> = self.nodes.clone().filter(is_stalled).collect();
         (!nodes.is_empty()).then_some(Action::Stall(longest, nodes))
     }
 
     fn duplicate(&mut self) -> Action {
-        if matches!(self.options.scenario, Scenario::LateCopies | Scenario::CopiesAfterRestarts) {
-            return Action::LateDuplicate(1.0, Links::All, self.options.time_scale.millis(LATE_COPY_DELAY));
+        if let Some(millis) = self.options.scenario.copy_delay {
+            return Action::LateDuplicate(1.0, Links::All, self.options.time_scale.millis(millis));
         }
 
         // Duplicates do not keep a cluster from working, so they can be frequent.
@@ -137,7 +127,7 @@ impl Draw<'_> {
     fn crash(&mut self, loss: Loss) -> Option<Injection> {
         let mut nodes = self.free_nodes()?;
         // A crash that waits for writes takes too long for many restarts.
-        let may_wait = self.options.scenario != Scenario::RestartingBridge;
+        let may_wait = self.options.scenario.targets != Targets::Bridge;
         let is_between_writes =
             may_wait && (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
         if !is_between_writes {
@@ -165,15 +155,13 @@ impl Draw<'_> {
         nodes
     }
 
-    /// Moves the busiest node to the front: for half of the varied faults, and in most scenarios for two thirds.
+    /// Moves the busiest node to the front, for a share of the varied faults.
     fn aim(&mut self, nodes: &mut [usize]) {
-        let is_aimed = match self.options.scenario {
-            Scenario::Mixed | Scenario::FewOperations | Scenario::Contention => {
-                self.options.varies_faults && self.rng.bool()
-            }
-            // Its faults leave a gap only if they all hit the leader.
-            Scenario::Handover => true,
-            _ => self.rng.u8(..3) > 0,
+        let is_aimed = match self.options.scenario.aim {
+            _ if !self.options.varies_faults => false,
+            Aim::Half => self.rng.bool(),
+            Aim::TwoThirds => self.rng.u8(..3) > 0,
+            Aim::All => true,
         };
         if is_aimed && let Some(index) = nodes.iter().position(|&node| node == self.busiest) {
             nodes.swap(0, index);
@@ -182,7 +170,7 @@ impl Draw<'_> {
 
     /// Draws a number of nodes as Jepsen does: any number, one, less than a third, a minority, a majority or all.
     fn count(&mut self) -> usize {
-        if matches!(self.options.scenario, Scenario::StaleLeader | Scenario::ClockJumps) {
+        if self.options.scenario.targets == Targets::One {
             return 1;
         }
 
@@ -195,10 +183,9 @@ impl Draw<'_> {
 
     /// Draws all links, or those from one node to some others.
     fn links(&mut self) -> Links {
-        let is_handover = self.options.scenario == Scenario::Handover;
-        let must_be_all = !self.options.varies_faults
-            || matches!(self.options.scenario, Scenario::Losses | Scenario::SlowLinks);
-        if must_be_all || self.nodes.len() < 2 || (!is_handover && self.rng.bool()) {
+        let links = if self.options.varies_faults { self.options.scenario.links } else { LinkTargets::All };
+        if links == LinkTargets::All || self.nodes.len() < 2 || (links == LinkTargets::Any && self.rng.bool())
+        {
             return Links::All;
         }
 
@@ -206,8 +193,7 @@ impl Draw<'_> {
         self.rng.shuffle(&mut order);
         self.aim(&mut order);
         let mut receivers = order.split_off(1);
-        // A handover affects all receivers, because a gap remains only if a majority lacks the message.
-        if !is_handover {
+        if links == LinkTargets::Any {
             receivers.truncate(self.rng.usize(1..=receivers.len()));
         }
         receivers.sort_unstable();
@@ -215,31 +201,25 @@ impl Draw<'_> {
     }
 
     fn rate(&mut self) -> f64 {
-        match self.options.scenario {
-            // Some messages have to arrive, and others not.
-            Scenario::Handover => 0.6,
-            Scenario::Losses => self.one_of([0.1, 0.15, 0.2]),
-            Scenario::SlowLinks => self.one_of([0.03, 0.1]),
-            _ if self.options.varies_faults => self.one_of(RATES),
-            _ => RATE,
+        match self.options.scenario.rates {
+            _ if !self.options.varies_faults => RATE,
+            &[rate] => rate,
+            rates => one_of(self.rng, rates),
         }
     }
 
     fn delay(&mut self) -> Duration {
-        self.options.time_scale.millis(match self.options.scenario {
-            Scenario::Handover => self.one_of([400, 1_000]),
-            _ if self.options.varies_faults => self.one_of(DELAYS),
-            _ => DELAY,
-        })
+        let millis =
+            if self.options.varies_faults { one_of(self.rng, self.options.scenario.delays) } else { DELAY };
+        self.options.time_scale.millis(millis)
     }
 
     fn skew(&mut self) -> Skew {
         let sign: i8 = self.one_of([-1, 1]);
-        let is_jump = self.options.scenario == Scenario::ClockJumps;
-        if !is_jump && self.rng.u8(..4) == 0 {
+        if self.options.scenario.has_clock_drift && self.rng.u8(..4) == 0 {
             Skew::Drift { percent: f64::from(sign) * self.one_of(DRIFTS) }
         } else {
-            let offset = if is_jump { self.one_of(JUMPS) } else { self.one_of(OFFSETS) };
+            let offset = one_of(self.rng, self.options.scenario.clock_offsets);
             let millis = offset * i64::from(self.options.time_scale.0);
             Skew::Offset { micros: i64::from(sign) * millis * 1_000 }
         }
@@ -265,42 +245,19 @@ impl Pace {
     /// Draws a pace. Some tests have quick restarts, some have partitions back to back, and some have one long fault.
     pub(super) fn draw(
         fault: Fault,
-        scenario: Scenario,
+        scenario: &Scenario,
         time_limit: Duration,
         scale: TimeScale,
         rng: &mut Rng,
     ) -> Self {
         let whole_test = (time_limit / scale.0).as_micros() / 1_000;
-        let (lengths, pauses): (&[u64], &[u64]) = match (scenario, fault) {
-            (Scenario::Takeovers, Fault::Partition) => (&[600, 600, 1_500, 4_000], &[0]),
-            (Scenario::Takeovers, Fault::Duplicate) => (&[2_000, whole_test], &[0]),
-            (Scenario::LateCopies, Fault::Partition) => (&[2_000], &[500]),
-            (Scenario::LateCopies | Scenario::Losses | Scenario::SlowLinks, _)
-            | (Scenario::CopiesAfterRestarts, Fault::Duplicate)
-            | (Scenario::FewOperations, Fault::Partition) => (&[whole_test], &[0]),
-            (Scenario::Handover, Fault::Partition) => (&[1_500], &[2_000]),
-            (Scenario::Handover, Fault::Reorder) => (&[300], &[0]),
-            (Scenario::Handover, _) => (&[1_000], &[0]),
-            (Scenario::EvenSplit | Scenario::Bridge | Scenario::RestartingBridge, Fault::Partition) => {
-                (&[4_000, whole_test], &[1_000])
-            }
-            (Scenario::RestartingBridge, _) => (&[2, 100], &[200, 400]),
-            (Scenario::CopiesAfterRestarts, _) => (&[2, 100], &[2_000]),
-            (Scenario::Restarts, _) => (&[2, 2, 100, 600], &[400, 1_000, 2_000]),
-            (Scenario::ExpiredCalls, Fault::Pause) => (&[3_000], &[500]),
-            (Scenario::ExpiredCalls, _) => (&[600], &[100]),
-            (Scenario::StaleLeader, Fault::Pause) => (&[1_500, 3_000], &[1_000]),
-            (Scenario::ClockJumps, _) => (&[1_500], &[200]),
-            (_, Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss) => {
-                (&[2, 2, 300, 2_000], &[400, 1_000, 3_000])
-            }
-            (_, Fault::Partition) => (&[600, 1_500, 1_500, 3_000, whole_test], &[0, 0, 500, 2_000]),
-            (_, Fault::Pause) => (&[100, 600, 1_500, 3_000], &[500, 2_000, 4_000]),
-            (_, Fault::Stall | Fault::Duplicate) => (&[2_000, whole_test], &[0, 1_000]),
-            _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
+        let Paces { lengths, pauses } = scenario.paces(fault);
+        let length = match one_of(rng, lengths) {
+            WHOLE_TEST => whole_test,
+            length => length,
         };
         Self {
-            longest: scale.millis(one_of(rng, lengths)).min(time_limit),
+            longest: scale.millis(length).min(time_limit),
             longest_pause: scale.millis(one_of(rng, pauses).min(whole_test / 2)),
         }
     }
@@ -321,11 +278,11 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::environment::scenario::table::HANDOVER;
 
     #[test]
     fn all_faults_of_a_handover_hit_the_busiest_node() {
-        let options =
-            SearchOptions { varies_faults: true, scenario: Scenario::Handover, ..Default::default() };
+        let options = SearchOptions { varies_faults: true, scenario: &HANDOVER, ..Default::default() };
         let rng = &mut Rng::with_seed(1);
         for fault in [Fault::Partition, Fault::Loss, Fault::Reorder].repeat(20) {
             let draw =

@@ -13,7 +13,7 @@ use super::fault::{Action, Crash, Group, Loss, PlannedFault, Time, node_list};
 use super::journal::Address;
 use super::network::{Delivery, Network, mix};
 use super::partition::Shape;
-use super::scenario::Scenario;
+use super::scenario::Targets;
 use super::settings::{SearchOptions, Settings};
 use crate::time::{Duration, Instant};
 
@@ -262,7 +262,7 @@ impl Nemesis {
         }
         let mut free: Vec<_> =
             self.nodes.clone().filter(|&node| free(node) && !self.is_targeted(node)).collect();
-        if self.options.scenario == Scenario::RestartingBridge && self.sources[source].planned.is_none() {
+        if self.options.scenario.targets == Targets::Bridge && self.sources[source].planned.is_none() {
             free.retain(|&node| network.is_bridge(node));
         }
         let Some(Injection { action, target }) = self.next_injection(source, free) else { return Vec::new() };
@@ -410,21 +410,8 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
         return Shape::MAELSTROM;
     }
 
-    match settings.search.scenario {
-        Scenario::Mixed
-        | Scenario::FewOperations
-        | Scenario::Restarts
-        | Scenario::CopiesAfterRestarts
-        | Scenario::Losses
-        | Scenario::SlowLinks
-        | Scenario::StaleLeader
-        | Scenario::ClockJumps
-        | Scenario::ExpiredCalls
-        | Scenario::Contention => {}
-        Scenario::Takeovers | Scenario::LateCopies | Scenario::Handover | Scenario::EvenSplit => {
-            return &[Shape::Halves];
-        }
-        Scenario::Bridge | Scenario::RestartingBridge => return &[Shape::Bridge],
+    if let Some(shape) = &settings.search.scenario.shape {
+        return std::slice::from_ref(shape);
     }
 
     let mut rng = Rng::with_seed(mix(!settings.seed));

@@ -153,7 +153,7 @@ pub struct SearchOptions {
     pub(crate) separation: Separation,
     /// Replaces the default of [`Settings::init_timeout`].
     pub(crate) init_timeout: Option<Duration>,
-    pub(crate) scenario: Scenario,
+    pub(crate) scenario: &'static Scenario,
     pub(crate) time_scale: TimeScale,
     /// Random stalls of threads are no longer than on a machine with a usual load.
     pub(crate) has_short_stalls: bool,

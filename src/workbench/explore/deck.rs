@@ -1,8 +1,9 @@
 //! Selects the scenarios of a search by what its nodes do.
 
-use crate::workbench::environment::scenario::Scenario::{
-    self, Bridge, ClockJumps, Contention, CopiesAfterRestarts, EvenSplit, ExpiredCalls, FewOperations,
-    Handover, LateCopies, Losses, Mixed, RestartingBridge, Restarts, SlowLinks, StaleLeader, Takeovers,
+use crate::workbench::environment::scenario::Scenario;
+use crate::workbench::environment::scenario::table::{
+    BRIDGE, CLOCK_JUMPS, CONTENTION, COPIES_AFTER_RESTARTS, EVEN_SPLIT, EXPIRED_CALLS, FEW_OPERATIONS,
+    HANDOVER, LATE_COPIES, LOSSES, MIXED, RESTARTING_BRIDGE, RESTARTS, SLOW_LINKS, STALE_LEADER, TAKEOVERS,
 };
 
 /// What the nodes did in a test without faults.
@@ -29,7 +30,7 @@ impl Behaviour {
         Self { writes_files: true, calls_services: true, peers: Peers::WithLeader };
 
     /// Returns the scenario of a seed. `must_agree` says that the nodes need one order of all writes.
-    pub(super) fn scenario(self, seed: u64, must_agree: bool) -> Scenario {
+    pub(super) fn scenario(self, seed: u64, must_agree: bool) -> &'static Scenario {
         let deck = deal(&self.counts(must_agree));
         let size = deck.len() as u64;
         // Each round begins one card later. Otherwise one of a few shards could get all slow scenarios.
@@ -38,61 +39,61 @@ impl Behaviour {
     }
 
     /// Returns the scenarios of a deck, each with its number of seeds.
-    fn counts(self, must_agree: bool) -> Vec<(Scenario, u8)> {
+    fn counts(self, must_agree: bool) -> Vec<(&'static Scenario, u8)> {
         let mut counts = match (self.peers, must_agree) {
             // A service can hold a lease.
             (Peers::Unused, true) if self.calls_services => {
-                vec![(Mixed, 4), (Contention, 2), (StaleLeader, 1), (ClockJumps, 1)]
+                vec![(&MIXED, 4), (&CONTENTION, 2), (&STALE_LEADER, 1), (&CLOCK_JUMPS, 1)]
             }
-            (Peers::Unused, _) => vec![(Mixed, 4), (Contention, 2)],
+            (Peers::Unused, _) => vec![(&MIXED, 4), (&CONTENTION, 2)],
             // Gossip.
-            (_, false) => vec![(Mixed, 4), (Losses, 1), (Contention, 1)],
+            (_, false) => vec![(&MIXED, 4), (&LOSSES, 1), (&CONTENTION, 1)],
             (Peers::WithLeader, true) => vec![
-                (Mixed, 3),
-                (Losses, 1),
+                (&MIXED, 3),
+                (&LOSSES, 1),
                 // Takeovers keep their share of a deck that also has the cards for services.
-                (Takeovers, if self.calls_services { 6 } else { 5 }),
-                (LateCopies, 6),
-                (CopiesAfterRestarts, 1),
-                (Handover, 3),
-                (EvenSplit, 2),
-                (Bridge, 3),
-                (RestartingBridge, 5),
-                (StaleLeader, 2),
-                (ClockJumps, 1),
+                (&TAKEOVERS, if self.calls_services { 6 } else { 5 }),
+                (&LATE_COPIES, 6),
+                (&COPIES_AFTER_RESTARTS, 1),
+                (&HANDOVER, 3),
+                (&EVEN_SPLIT, 2),
+                (&BRIDGE, 3),
+                (&RESTARTING_BRIDGE, 5),
+                (&STALE_LEADER, 2),
+                (&CLOCK_JUMPS, 1),
             ],
             // Owners of keys, a commit in two phases, or quorums.
             (Peers::Equal, true) => vec![
-                (Mixed, 3),
-                (Contention, 3),
-                (Losses, 2),
-                (SlowLinks, 6),
-                (ExpiredCalls, 2),
-                (Takeovers, 1),
-                (LateCopies, 1),
-                (Handover, 1),
-                (EvenSplit, 1),
-                (RestartingBridge, 1),
-                (StaleLeader, 1),
-                (ClockJumps, 1),
+                (&MIXED, 3),
+                (&CONTENTION, 3),
+                (&LOSSES, 2),
+                (&SLOW_LINKS, 6),
+                (&EXPIRED_CALLS, 2),
+                (&TAKEOVERS, 1),
+                (&LATE_COPIES, 1),
+                (&HANDOVER, 1),
+                (&EVEN_SPLIT, 1),
+                (&RESTARTING_BRIDGE, 1),
+                (&STALE_LEADER, 1),
+                (&CLOCK_JUMPS, 1),
             ],
         };
         if self.calls_services {
-            counts.extend([(Contention, 1), (ExpiredCalls, 2)]);
+            counts.extend([(&CONTENTION, 1), (&EXPIRED_CALLS, 2)]);
         }
         if self.writes_files {
-            counts.push((Restarts, 3));
+            counts.push((&RESTARTS, 3));
         }
         // With a leader, so few operations can all fail.
         if !must_agree {
-            counts.push((FewOperations, 3));
+            counts.push((&FEW_OPERATIONS, 3));
         }
         counts
     }
 }
 
 /// Spreads the cards of each scenario evenly over the deck. The deck begins with one card of each, for short searches.
-fn deal(counts: &[(Scenario, u8)]) -> Vec<Scenario> {
+fn deal(counts: &[(&'static Scenario, u8)]) -> Vec<&'static Scenario> {
     let mut cards = Vec::new();
     for &(scenario, count) in counts {
         cards.extend((0..count).map(|card| (f64::from(card) / f64::from(count), scenario)));
@@ -108,8 +109,8 @@ mod tests {
     #[test]
     fn a_deck_begins_with_each_scenario_and_spreads_the_rest() {
         assert_eq!(
-            deal(&[(Mixed, 3), (Losses, 1), (Bridge, 2), (Restarts, 3)]),
-            [Mixed, Losses, Bridge, Restarts, Mixed, Restarts, Bridge, Mixed, Restarts]
+            deal(&[(&MIXED, 3), (&LOSSES, 1), (&BRIDGE, 2), (&RESTARTS, 3)]),
+            [&MIXED, &LOSSES, &BRIDGE, &RESTARTS, &MIXED, &RESTARTS, &BRIDGE, &MIXED, &RESTARTS]
         );
     }
 

@@ -1,7 +1,5 @@
 //! Draws the settings of each seed.
 
-use std::ops::RangeInclusive;
-
 use fastrand::Rng;
 
 use super::deck::Behaviour;
@@ -10,6 +8,7 @@ use crate::workbench::environment::draw::one_of;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::network::{Distribution, Latency, mix};
 use crate::workbench::environment::scenario::Scenario;
+use crate::workbench::environment::scenario::table::MIXED;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::workload::Workload;
 
@@ -28,9 +27,6 @@ const LONG_LOGS_ONE_IN: u8 = 3;
 
 /// Maximum messages of a long log.
 const LONG_LOG: usize = 500;
-
-/// Sizes of a cluster with quorums. More nodes cost more, and need more faults for most bugs.
-const MOSTLY_THREE: &[usize] = &[3, 3, 3, 3, 3, 3, 3, 5];
 
 /// The tests to run: their fixed settings, and the settings that the seed determines.
 #[derive(Clone, Debug)]
@@ -108,23 +104,22 @@ impl Swarm {
         let kinds =
             &if self.drawn.subset_of_faults { settings.faults.clone() } else { self.drawn.faults.to_vec() };
         let scenario = self.scenario(seed, kinds);
-        let choices = Choices::of(scenario);
 
         if self.drawn.nodes {
-            settings.nodes = one_of(&mut rng_for(1), choices.nodes);
+            settings.nodes = one_of(&mut rng_for(1), scenario.nodes);
         }
         if self.drawn.workers {
-            settings.workers = settings.nodes * one_of(&mut rng_for(2), choices.clients_per_node);
+            settings.workers = settings.nodes * one_of(&mut rng_for(2), scenario.clients_per_node);
         }
         if self.drawn.time_limit {
             settings.time_limit =
-                Duration::from_secs(one_of(&mut rng_for(6), choices.seconds)) * settings.search.time_scale.0;
+                Duration::from_secs(one_of(&mut rng_for(6), scenario.seconds)) * settings.search.time_scale.0;
         }
         if self.drawn.rate {
             // Each doubling of the rate is equally likely.
             let exponent = rng_for(3).f64();
             settings.rate = Some(if self.drawn.time_limit {
-                let (min, max) = choices.operations.into_inner();
+                let (min, max) = scenario.operations.clone().into_inner();
                 min * (max / min).powf(exponent) / settings.time_limit.as_secs_f64()
             } else {
                 3.0 * 50f64.powf(exponent)
@@ -134,11 +129,11 @@ impl Swarm {
         let operations = settings.rate.unwrap_or(f64::INFINITY) * settings.time_limit.as_secs_f64();
         let has_idle_clients =
             u32::try_from(settings.workers).is_ok_and(|workers| f64::from(workers) > operations);
-        if self.drawn.workers && !self.drawn.rate && scenario != Scenario::Mixed && has_idle_clients {
+        if self.drawn.workers && !self.drawn.rate && *scenario != MIXED && has_idle_clients {
             settings.workers = settings.nodes;
         }
         if self.drawn.latency {
-            settings.latency = draw_latency(choices.latencies, &mut rng_for(4));
+            settings.latency = draw_latency(scenario.latencies, &mut rng_for(4));
             settings.search.has_quick_set_up = self.drawn.quick_set_up && settings.latency != Latency::LOCAL;
         }
         if self.drawn.pause_after_init {
@@ -149,20 +144,18 @@ impl Swarm {
             settings.search.joins_messages = true;
         }
 
+        settings.search.scenario = scenario;
         if !kinds.is_empty() {
             settings.faults = scenario.kinds(kinds, &mut rng_for(5));
             settings.search.varies_faults = true;
             settings.search.varies_pace = self.drawn.pace;
-            settings.search.scenario = scenario;
         }
-        if self.drawn.short_stalls
-            && (scenario == Scenario::Contention || rng_for(9).u8(..STALLS_ONE_IN) == 0)
-        {
+        if self.drawn.short_stalls && (scenario.always_stalls || rng_for(9).u8(..STALLS_ONE_IN) == 0) {
             settings.faults.push(Fault::Stall);
             settings.search.has_short_stalls = true;
             settings.search.varies_pace = self.drawn.pace;
         }
-        if self.drawn.long_logs && matches!(scenario, Scenario::Mixed | Scenario::Contention) {
+        if self.drawn.long_logs && scenario.allows_long_logs {
             self.draw_long_logs(&mut settings, &mut rng_for(10));
         }
         settings
@@ -184,15 +177,15 @@ impl Swarm {
     }
 
     /// Draws a scenario whose settings the seed determines.
-    fn scenario(&self, seed: u64, kinds: &[Fault]) -> Scenario {
+    fn scenario(&self, seed: u64, kinds: &[Fault]) -> &'static Scenario {
         let Drawn { rate, pace, time_limit, behaviour, .. } = self.drawn;
         if !pace {
-            return Scenario::Mixed;
+            return &MIXED;
         }
         match behaviour.scenario(seed, self.workload.may_need_a_leader()).limited_to(kinds) {
-            Scenario::FewOperations if !(rate && time_limit) => Scenario::Mixed,
+            scenario if scenario.needs_drawn_operations && !(rate && time_limit) => &MIXED,
             // Two nodes have no bridge.
-            scenario if scenario.has_bridge() && !self.drawn.nodes && self.fixed.nodes < 3 => Scenario::Mixed,
+            scenario if scenario.has_bridge() && !self.drawn.nodes && self.fixed.nodes < 3 => &MIXED,
             scenario => scenario,
         }
     }
@@ -203,125 +196,5 @@ fn draw_latency(means: &[u64], rng: &mut Rng) -> Latency {
     match one_of(rng, means) {
         0 => Latency::LOCAL,
         millis => Latency { mean: Duration::from_millis(millis), spread: one_of(rng, &spreads) },
-    }
-}
-
-/// The values from which the settings of a scenario are drawn.
-struct Choices {
-    nodes: &'static [usize],
-    clients_per_node: &'static [usize],
-    /// Time limits.
-    seconds: &'static [u64],
-    /// The operations of a test whose rate and time limit are drawn.
-    operations: RangeInclusive<f64>,
-    /// Mean latencies in milliseconds; 0 stands for the local latency.
-    latencies: &'static [u64],
-}
-
-impl Choices {
-    const fn of(scenario: Scenario) -> Self {
-        match scenario {
-            Scenario::Mixed => Self {
-                nodes: &[1, 2, 3, 3, 3, 3, 4, 5, 5, 5],
-                clients_per_node: &[1, 2, 3, 6],
-                seconds: &[1, 2, 4, 6, 6, 12, 12, 24],
-                operations: 40.0..=600.0,
-                latencies: &[0, 1, 10, 10, 30, 30, 100],
-            },
-            Scenario::FewOperations => Self {
-                nodes: &[2, 3, 3, 4, 5],
-                clients_per_node: &[1],
-                seconds: &[2, 12, 24, 24],
-                operations: 2.0..=10.0,
-                latencies: &[0, 10, 100],
-            },
-            Scenario::Restarts => Self {
-                nodes: &[2, 3, 3, 3, 5],
-                clients_per_node: &[2, 3, 6],
-                seconds: &[3, 6],
-                operations: 50.0..=150.0,
-                latencies: &[1, 10, 10, 30],
-            },
-            // At a higher rate, a conflict ends most operations before their retries.
-            Scenario::Losses => Self {
-                nodes: &[2, 3, 3, 3, 4],
-                clients_per_node: &[6],
-                seconds: &[12, 24],
-                operations: 140.0..=280.0,
-                latencies: &[1, 10, 10],
-            },
-            Scenario::SlowLinks => Self { seconds: &[24], latencies: &[100], ..Self::of(Scenario::Losses) },
-            // With fewer clients, nearly all of them wait for a timeout.
-            Scenario::Takeovers => Self {
-                nodes: &[3, 3, 3, 3, 5],
-                clients_per_node: &[2, 6, 6, 6],
-                seconds: &[24],
-                operations: 80.0..=160.0,
-                latencies: &[1, 10, 30],
-            },
-            Scenario::LateCopies => Self {
-                nodes: MOSTLY_THREE,
-                clients_per_node: &[6],
-                seconds: &[12],
-                operations: 180.0..=300.0,
-                latencies: &[1, 10],
-            },
-            Scenario::CopiesAfterRestarts => Self {
-                seconds: &[6],
-                operations: 90.0..=180.0,
-                latencies: &[10, 30],
-                ..Self::of(Scenario::LateCopies)
-            },
-            Scenario::Handover => Self {
-                nodes: MOSTLY_THREE,
-                clients_per_node: &[6],
-                seconds: &[3],
-                operations: 180.0..=280.0,
-                latencies: &[0, 10],
-            },
-            Scenario::EvenSplit => Self {
-                nodes: &[2, 4],
-                clients_per_node: &[1, 2],
-                seconds: &[4],
-                operations: 20.0..=40.0,
-                latencies: &[0, 10],
-            },
-            Scenario::Bridge | Scenario::RestartingBridge => Self {
-                nodes: MOSTLY_THREE,
-                clients_per_node: &[2, 3],
-                seconds: &[4, 6],
-                operations: 40.0..=100.0,
-                latencies: &[30, 100, 100],
-            },
-            Scenario::StaleLeader => Self {
-                nodes: &[2, 2, 3, 3, 3],
-                clients_per_node: &[3, 6],
-                seconds: &[3, 6, 6],
-                operations: 200.0..=450.0,
-                latencies: &[1, 10, 30, 100],
-            },
-            Scenario::ClockJumps => Self {
-                nodes: &[2, 3, 3],
-                clients_per_node: &[2, 6],
-                seconds: &[6],
-                operations: 400.0..=600.0,
-                latencies: &[10],
-            },
-            // With a long latency, a pause more often begins during a call.
-            Scenario::ExpiredCalls => Self {
-                nodes: &[2, 3],
-                clients_per_node: &[6],
-                seconds: &[12],
-                operations: 200.0..=400.0,
-                latencies: &[30, 100, 100, 100],
-            },
-            Scenario::Contention => Self {
-                nodes: &[1, 2, 3],
-                clients_per_node: &[6],
-                seconds: &[1, 2],
-                operations: 400.0..=600.0,
-                latencies: &[0, 1, 10],
-            },
-        }
     }
 }
