@@ -91,6 +91,7 @@ pub(super) fn run(
             unknown += 1;
             findings.gaps.add(Gap::UnknownPlan(name(&file)));
         } else if let (Some(replay), Verdict::Valid) = (&replay, tried.verdict) {
+            findings.gaps.extend(replay.gap());
             output.progress.suspend(|| print_line(args, &format!("{}: {replay}", name(&file))))?;
         }
         let Some(failure) = &tried.failure else { continue };

@@ -197,6 +197,7 @@ impl<'a> Runner<'a> {
         }
         if outcome.is_passed() {
             outcome.seeds = replay.map(Replay::to_string);
+            outcome.gaps.extend(replay.and_then(Replay::gap));
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));

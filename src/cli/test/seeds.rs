@@ -33,7 +33,7 @@ pub(super) fn select<'j, 'a>(
         if job.saved.is_some()
             && run_saved(&runner, &job.plan)?.is_none_or(|run| run.results.verdict == Verdict::Invalid)
         {
-            return Ok((job, job.plan.clone(), None));
+            return Ok((job, job.plan.clone(), Some(Replay::FAILED_AT_ONCE)));
         }
         let job = job.saved.as_deref().unwrap_or(job);
         let plan = &job.plan;

@@ -52,6 +52,7 @@ pub(crate) enum Gap {
     ShortenedPlan,
     UnstartedOperation,
     NoSuccess,
+    UnknownSeeds,
     IdleFault {
         fault: Fault,
         is_from_search: bool,
@@ -138,6 +139,7 @@ impl Gap {
             | Self::ShortenedPlan
             | Self::UnstartedOperation
             | Self::NoSuccess
+            | Self::UnknownSeeds
             | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
             Self::Unobserved(_) => (Rule::AllTests, Place::Test),
             Self::WrongRefusal(_) | Self::LateResponse(_) => (Rule::AnyTest, Place::Test),
@@ -209,6 +211,7 @@ impl fmt::Display for Gap {
             Self::EmptyPlan => f.write_str("the nodes run, but the plan has no operation"),
             Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
+            Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {
                 let advice = if *is_from_search { "; search again" } else { "" };

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// Maximum seeds that a search gives a plan.
-pub(crate) const SEEDS_MAX: u32 = 60;
+pub(crate) const SEEDS_MAX: u32 = 40;
 
 /// The accepted probability that all seeds pass although the bug remains.
 const MISSES_MAX: f64 = 0.05;

@@ -137,3 +137,23 @@ fn a_plan_needs_a_seed() {
     let output = run_in(&root, &format!("test --plan a.json {BIN} 0 0"), 254);
     assert!(output.contains("seeds.needed: expected at least 1; found 0"), "{output}");
 }
+
+#[test]
+fn a_pass_with_mostly_unknown_seeds_is_not_verified() {
+    let Some(root) = with_node("unknown") else { return };
+    // Only the first and the last start serve requests: the plan's own seed, and its report.
+    let node = NODE
+        .replace("if 'once'", "starts = open('starts', 'ab', 0)\nstarts.write(b'.')\nif 'once'")
+        .replace("    print(", "    if 'echo' in body and 1 < starts.tell() < 5: reply.update(type='error', code=13)\n    print(");
+    python(&root.join("node.py"), &node);
+    let plan =
+        PLAN.replacen('{', r#"{"origin": {"unknown": true}, "faults": ["pause n0 at 0s for 0.1s"], "#, 1);
+    fs::write(root.join("a.json"), plan).unwrap();
+
+    let output = run_in(&root, &format!("test --strict --plan a.json {BIN} 0 0"), 2);
+    assert!(
+        output.contains("passed 1 seed (3 more unknown); with the bug, 5 of 8 failed, so it can remain"),
+        "{output}"
+    );
+    assert!(output.contains("not verified: most seeds of a saved plan are unknown"), "{output}");
+}

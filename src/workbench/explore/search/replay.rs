@@ -9,6 +9,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::text::format::counted;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
@@ -76,9 +77,22 @@ impl Replay {
         Ok(Some(replay.into_inner().expect("no thread panicked")))
     }
 
+    /// The results of a plan whose own seed has failed.
+    pub(crate) const FAILED_AT_ONCE: Self = Self {
+        shown: (Rank::Failed, 0),
+        passed: 0,
+        unknown: 0,
+        chance: Chance { needed: 1, tried: 0, failed: 0 },
+    };
+
     /// Returns the plan with the seed that stands for all.
     pub(crate) fn shown(&self, plan: &Plan) -> Plan {
         plan.with_later_seed(self.shown.1)
+    }
+
+    /// Returns the gap of a pass for which most seeds were unknown.
+    pub(crate) fn gap(&self) -> Option<Gap> {
+        (self.unknown > self.passed).then_some(Gap::UnknownSeeds)
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -94,7 +108,8 @@ impl fmt::Display for Replay {
         }
         let Chance { tried, failed, .. } = self.chance;
         if tried > 0 {
-            let doubt = if self.chance.is_enough() { "" } else { ", so it can remain: also search again" };
+            let passed = Chance { needed: u32::try_from(self.passed).unwrap_or(u32::MAX), ..self.chance };
+            let doubt = if passed.is_enough() { "" } else { ", so it can remain: also search again" };
             write!(f, "; with the bug, {failed} of {tried} failed{doubt}")?;
         }
         Ok(())
