@@ -2,10 +2,9 @@
 //!
 //! A test ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
 //!
-//! - A *storm*: one instant has far more messages than its operations can cause. So has a test in which many steps reach
-//!   the maximum delay while no request is open, as if messages circle in a network with a latency.
-//! - An *exchange*: nodes have not waited for long, no request is open, and their messages go on while the clock is held.
-//!   Messages that timers cause end then, however many they are.
+//! - A *storm*: one instant has far more messages than its operations can cause.
+//! - An *exchange*: messages go on without a rest while no request is open. Without a latency, the clock is held, so that
+//!   messages from timers end, however many they are. With a latency, they end if no message is in transit.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 //!
 //! While a request is open, its response can end the messages, so their [cost](super::cost) moves the clock. If that
@@ -25,8 +24,9 @@ use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::BodyHeader;
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::thousands;
-use crate::workbench::verdict::lacks_successes;
+use crate::workbench::verdict::needs_more_successes;
 use crate::workbench::world::World;
 
 /// The latency of a network without delay. Steps of this length count as one instant.
@@ -38,7 +38,7 @@ const INSTANT_MAX: Duration = Duration::from_millis(100);
 /// Maximum messages at one instant, in addition to those of recent operations. Also the maximum of a loop.
 const MESSAGES_MAX: usize = 50_000;
 
-/// Maximum messages of a test beyond the maximum delay, while no request is open, in addition to those of all operations.
+/// Maximum messages without a cost in an exchange with a latency, in addition to those of all operations.
 const SURPLUS_MAX: usize = 300_000;
 
 /// Number of instants for which an operation counts as recent, and the least number of messages that it may cause.
@@ -54,7 +54,7 @@ const HOLD_AFTER: usize = 20_000;
 /// Maximum steps while the clock is held.
 const HELD_STEPS_MAX: usize = 10_000;
 
-/// The cost of messages counts as the cause of a timeout if it has taken at least one in this many parts of that time.
+/// The cost of messages counts as the cause of a timeout if it is at least the timeout divided by this number.
 const BLAMED_PART: u32 = 5;
 
 /// A node can have a deadline of its own. Few are shorter than this.
@@ -82,15 +82,15 @@ pub(super) struct Flood {
     delays: Delays,
     /// Their sum at a timeout that they can have caused.
     cost_of_timeout: Option<Duration>,
-    /// Their sum during an operation that its node has given up.
-    cost_of_error: Option<Duration>,
+    /// Their sum during an operation that its node has given up, by the kind of that operation.
+    costs_of_errors: BTreeMap<&'static str, Duration>,
     /// The numbers of timeouts, and of messages from and to clients, at the last step.
     timeouts: u64,
     client_messages: u64,
     /// Messages since all nodes last waited for a later time, and the steps since then in which the clock was held.
     restless: usize,
     held_steps: usize,
-    /// The messages that count for [`SURPLUS_MAX`].
+    /// The messages that count for [`SURPLUS_MAX`], since the network was last empty.
     surplus: usize,
     /// The beginning of this instant, and its messages.
     instant: Instant,
@@ -192,7 +192,7 @@ impl Flood {
             self.cost_of_timeout = Some(self.delays.sum());
         }
         if let Some(cost) = self.cost_of_timeout {
-            self.fail_for_cost(world, cost);
+            self.fail_for_cost(world, "timed out", cost);
         }
     }
 
@@ -220,24 +220,24 @@ impl Flood {
     /// Ends a complete test that lacks successes, if the cost of messages can have made a node give up an operation.
     pub(super) fn explain_errors(&mut self, world: &mut World) {
         self.check_errors(world);
-        if let Some(cost) = self.cost_of_error
-            && world.failure().is_none()
-            && lacks_successes(world)
-        {
-            self.fail_for_cost(world, cost);
+        let cause = self.costs_of_errors.iter().find(|(kind, _)| needs_more_successes(world, kind));
+        if let (Some((_, &cost)), None) = (cause, world.failure()) {
+            self.fail_for_cost(world, "failed", cost);
         }
     }
 
     fn check_errors(&mut self, world: &mut World) {
-        if let (Some(invoked), None) = (world.take_refused(), self.cost_of_error) {
-            self.cost_of_error = Some(self.delays.since(invoked)).filter(|&cost| cost >= DEADLINE_MIN);
+        for (kind, invoked) in world.take_refused() {
+            if !self.costs_of_errors.contains_key(kind) && self.delays.since(invoked) >= DEADLINE_MIN {
+                self.costs_of_errors.insert(kind, self.delays.since(invoked));
+            }
         }
     }
 
-    fn fail_for_cost(&self, world: &mut World, cost: Duration) {
+    fn fail_for_cost(&self, world: &mut World, result: &str, cost: Duration) {
         let (node, kind) = self.main_sender(world);
         let reason = format!(
-            "a request timed out after virtual time had charged {} µs for each message, {:.1} s in all: nodes send without \
+            "a request {result} after virtual time had charged {} µs for each message, {:.1} s in all: nodes send without \
              end, or send messages for longer than a timeout{kind}. If they are correct, test in real time",
             TIME_PER_MESSAGE.as_micros(),
             cost.as_secs_f64()
@@ -292,8 +292,12 @@ impl Flood {
             }
         }
 
+        let has_local_latency = world.settings().latency.spread == Distribution::Local;
         let network = &mut world.network().network;
-        let has_message_in_transit = network.last_due > now;
+        if network.last_due <= now {
+            self.surplus = 0;
+        }
+        let has_message_in_transit = has_local_latency && network.last_due > now;
         if delay == Duration::ZERO && wait > LATENCY_MIN && !has_message_in_transit {
             (self.restless, self.held_steps) = (0, 0);
         } else if is_held {
@@ -320,7 +324,7 @@ impl Flood {
         self.messages = 0;
         self.operations.rotate_left(1);
         self.operations[RECENT_INSTANTS - 1] = operations;
-        if !self.is_suspicious() && self.cost_of_timeout.or(self.cost_of_error).is_none() {
+        if !self.is_suspicious() && self.cost_of_timeout.is_none() && self.costs_of_errors.is_empty() {
             self.sample.clear();
         }
     }

@@ -210,7 +210,7 @@ pub struct Network {
     sent: Vec<u64>,
     /// When the last message of each link would arrive without faults. Empty unless the latency is local.
     due: Vec<Instant>,
-    /// The latest of these times.
+    /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
     /// Whether new messages take a microsecond in place of a local latency. Other latencies always apply.
     pub(crate) skips_local_latency: bool,
@@ -257,8 +257,10 @@ impl Network {
                 latency = Duration::from_micros(1);
             }
             *due = (now + latency).max(*due);
-            self.last_due = self.last_due.max(*due);
             latency = *due - now;
+        }
+        if let Some(now) = now {
+            self.last_due = self.last_due.max(now + latency);
         }
 
         let mut copies = smallvec![latency];

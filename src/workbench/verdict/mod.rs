@@ -392,9 +392,19 @@ pub(crate) fn lacks_responses(world: &World) -> bool {
 }
 
 /// Whether too few operations have succeeded for a valid test.
-pub(crate) fn lacks_successes(world: &World) -> bool {
+fn lacks_successes(world: &World) -> bool {
     let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
     stats.verdict != Verdict::Valid || !unread_nodes(world).is_empty()
+}
+
+/// Whether the failures of one kind of operation keep a test from being valid.
+pub(crate) fn needs_more_successes(world: &World, kind: &str) -> bool {
+    let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
+    // A kind that is invalid by itself also explains a low availability.
+    let has_invalid_kind = stats.without_success.values().any(|&verdict| verdict == Verdict::Invalid);
+    (!stats.is_available && !has_invalid_kind)
+        || stats.without_success.contains_key(kind)
+        || unread_nodes(world).iter().any(|&(_, unread)| unread == kind)
 }
 
 /// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits

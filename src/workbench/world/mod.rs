@@ -220,9 +220,9 @@ impl World {
         self.clients.unexpected.timeouts
     }
 
-    /// Returns the start of an operation that a node has given up since the last call, with an error such as a timeout.
-    pub(crate) const fn take_refused(&mut self) -> Option<Instant> {
-        self.clients.refused.take()
+    /// Returns the kinds of operations that nodes have given up since the last call, each with its earliest start.
+    pub(crate) fn take_refused(&mut self) -> BTreeMap<&'static str, Instant> {
+        std::mem::take(&mut self.clients.refused)
     }
 
     /// Handles a line that a node wrote.

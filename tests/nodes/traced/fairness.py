@@ -84,6 +84,26 @@ def on_circle(request):
         reply(request)
 
 
+def on_bursts(request):
+    """From its first request on, a timer sends 2,000 messages at a time."""
+    def burst():
+        for _ in range(2000):
+            send(peers()[0], type="gossip")
+        after(0.05, burst)
+
+    if me.setdefault("first", request) is request:
+        burst()
+    reply(request)
+
+
+def on_slow_adds(request):
+    """Its first add succeeds, and the others can miss their deadline. It has no handler for reads."""
+    if request["body"]["type"] == "read":
+        reply(request, type="error", code=10)
+    else:
+        (on_deadline if values else reply)(request)
+
+
 def on_impatient(request):
     call("lin-kv", lambda _: reply(request), type="read", key=0)
     after(0.01, lambda: reply(request, echo="late"))

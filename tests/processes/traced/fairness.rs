@@ -57,6 +57,22 @@ fn messages_that_circle_with_a_latency_end_the_test() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn bursts_of_a_timer_are_no_endless_exchange() {
+    let Some(root) = &prepare() else { return };
+    run_in(root, &format!("test -w echo --node-count 2 --latency 1 --time-limit 7 --seed 1 {BIN} bursts"), 0);
+}
+
+#[test]
+fn the_cost_of_adds_does_not_excuse_missing_reads() {
+    let Some(root) = &prepare() else { return };
+    let test = "test -w g-set --node-count 1 --concurrency 100 --rate 100000 --time-limit 0.013 --latency 0";
+    for flag in ["", " --availability total"] {
+        assert!(run_in(root, &format!("{test}{flag} --seed 1 {BIN} slow_adds"), 1).contains("not-supported"));
+    }
+}
+
+#[test]
 fn probes_do_not_keep_colliding() {
     let Some(root) = &prepare() else { return };
     // The pause excuses the timeouts of the operations, so the probes decide the verdict.

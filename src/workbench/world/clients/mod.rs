@@ -64,8 +64,8 @@ pub(crate) struct Clients {
     joining: BTreeMap<usize, usize>,
     pub(crate) operations: Operations,
     pub(crate) unexpected: Unexpected,
-    /// The start of the latest operation that got an error such as a timeout of its node.
-    pub(crate) refused: Option<Instant>,
+    /// For each kind of operation, the earliest start of one that got an error such as a timeout of its node.
+    pub(crate) refused: BTreeMap<&'static str, Instant>,
     pub(crate) probes: Probes,
     pub(crate) progress: Progress,
 }
@@ -205,7 +205,7 @@ impl Clients {
             due: 0,
             joining: BTreeMap::new(),
             unexpected: Unexpected::default(),
-            refused: None,
+            refused: BTreeMap::new(),
             probes: Probes::new(settings.node_numbers().end),
             progress: Progress::default(),
             settings,

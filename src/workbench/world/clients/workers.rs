@@ -139,7 +139,8 @@ impl Clients {
         self.operations.complete(worker, invocation, outcome, cluster.now);
         let ended = &self.operations.history[invocation];
         if matches!(ended.error, Some(ErrorKind::Code(_))) && !is_served(ended) {
-            self.refused = Some(ended.interval.invoked);
+            let earliest = self.refused.entry(ended.operation.f).or_insert(Instant::END);
+            *earliest = ended.interval.invoked.min(*earliest);
         }
         if self.phase != Phase::Writing {
             cluster.journal.events.complete(cluster.now, invocation);
