@@ -230,6 +230,7 @@ fn json(seed: &EndedSeed<'_>, gaps: &Gaps) -> serde_json::Value {
     let Settings { nodes, workers, rate, latency, faults, fault_interval, search, .. } = &tried.settings;
     json!({
         "seed": tried.seed,
+        "scenario": search.scenario.name,
         "verdict": tried.verdict.name(),
         "failure": tried.failure.as_ref().map(|failure| &failure.signature),
         "difference": difference,
