@@ -18,6 +18,7 @@ use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::StoreArgs;
 use crate::time::Duration;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind, Record};
 use crate::workbench::events::{causes, excerpt, files, released};
@@ -32,7 +33,7 @@ pub(super) struct LogsArgs {
     report: Option<PathBuf>,
     #[command(flatten)]
     store: StoreArgs,
-    /// Show only about 50 events around the moment at which the test went wrong
+    /// Show the messages of the wrong operation, and about 50 events around the moment at which the test went wrong
     #[arg(long, conflicts_with_all = ["op", "during", "at"])]
     moment: bool,
     /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
@@ -78,7 +79,7 @@ fn target(text: &str) -> Result<Target, &'static str> {
 }
 
 pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
-    let log = read(&report_folder(args.report.as_deref().unwrap_or(&args.store.path))?)?;
+    let (log, calls) = read(&report_folder(args.report.as_deref().unwrap_or(&args.store.path))?)?;
     args.filter.check(&log)?;
     let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
     if let Some(time) = args.at {
@@ -88,7 +89,16 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     let mut records = match (args.op, args.during) {
         (Some(target), _) => causes::of_operations(&log, &operations(&log, "--op", target)?),
         (_, Some(target)) => causes::during_operations(&log, &operations(&log, "--during", target)?),
-        _ if args.moment => moment_events(&log)?,
+        _ if args.moment => {
+            let is_filtered = log.records.iter().any(|record| !args.filter.matches(record, &log));
+            if !args.json && !is_filtered && !calls.is_empty() {
+                print::calls(&calls, io::stdout().lock())?;
+                if log.moment.is_none() {
+                    return Ok(());
+                }
+            }
+            moment_events(&log)?
+        }
         _ => log.records.iter().collect(),
     };
     records.retain(|record| args.filter.matches(record, &log));
@@ -168,12 +178,12 @@ fn report_folder(path: &Path) -> io::Result<PathBuf> {
     })
 }
 
-fn read(folder: &Path) -> io::Result<Log> {
+fn read(folder: &Path) -> io::Result<(Log, Vec<Calls>)> {
     let messages = files::read_journal(folder)?;
     let results = if folder.join(RESULTS).exists() { Outcome::read(folder)? } else { Outcome::default() };
     if folder.join(record::FILE).exists() {
         let records = files::read_events(folder, messages.len())?;
-        return Ok(Log::new(records, messages, results.wrong_operations, results.moment));
+        return Ok((Log::new(records, messages, results.wrong_operations, results.moment), results.calls));
     }
 
     print_note(&format_args!(
@@ -181,7 +191,7 @@ fn read(folder: &Path) -> io::Result<Log> {
         record::FILE
     ));
     let records = released::records(folder, &messages, &results.faults)?;
-    Ok(Log::new(records, messages, results.wrong_operations, results.moment))
+    Ok((Log::new(records, messages, results.wrong_operations, results.moment), results.calls))
 }
 
 /// Returns the numbers of the operations that an option names.

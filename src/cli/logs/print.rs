@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 use crate::json::text::{beginning, excerpt};
 use crate::json::value::Value;
 use crate::time::Duration;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::log::{Log, Message};
 use crate::workbench::events::record::{Kind, Record};
 use crate::workbench::text::format::{printable, printable_with_tabs, seconds};
@@ -55,6 +56,18 @@ pub(super) fn json(records: &[&Record], log: &Log, mut out: impl Write) -> io::R
         out.write_all(b"\n")?;
     }
     out.flush()
+}
+
+/// Prints the messages of the wrong operations.
+pub(super) fn calls(operations: &[Calls], mut out: impl Write) -> io::Result<()> {
+    for calls in operations {
+        writeln!(out, "{}:", calls.title())?;
+        for step in &calls.steps {
+            let time = step.time_us.map(|micros| seconds(Duration::from_micros(micros))).unwrap_or_default();
+            writeln!(out, "{time:>10} {}", printable(&step.line()))?;
+        }
+    }
+    writeln!(out)
 }
 
 /// Prints the columns time, node, event and details.

@@ -22,6 +22,12 @@ const COLUMNS_MIN: usize = 40;
 /// The indentation below a verdict.
 const INDENT: usize = 2;
 
+/// Rows that lists can take before the next ranks have theirs.
+const LISTS_ROWS_MAX: usize = 8;
+
+/// A shortened list has at least its title, one line from each end, and the number of the others.
+const LIST_ROWS_MIN: usize = 4;
+
 /// How much a reader needs a part, the most needed first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::cli) enum Rank {
@@ -31,6 +37,7 @@ pub(in crate::cli) enum Rank {
     Steps,
     Events,
     Example,
+    Calls,
     Evidence,
     Detail,
 }
@@ -55,6 +62,8 @@ enum Part {
     Prose { paragraph: Paragraph, rows_max: usize },
     /// Is shown whole or not at all.
     Whole(Rows),
+    /// Lists that each begin with a title. They share the rows that are left, and the longest ones lose their middle.
+    Lists(Vec<Vec<String>>),
 }
 
 #[derive(Clone)]
@@ -211,6 +220,46 @@ impl Screen {
         }
     }
 
+    /// Adds titles, each with lines of one row.
+    pub(in crate::cli) fn lists<'a>(
+        &mut self,
+        rank: Rank,
+        lists: impl Iterator<Item = (&'a str, Vec<&'a str>)>,
+    ) {
+        let lists = lists.map(|(title, lines)| {
+            [format!("{title}:")].into_iter().chain(lines.into_iter().map(str::to_owned)).collect()
+        });
+        self.parts.push((rank, Part::Lists(lists.collect())));
+    }
+
+    /// Fits lists into these rows. If even their shortest forms do not fit, the first lists are left out.
+    fn rows_of_lists(&self, mut lists: &[Vec<String>], room: usize) -> Rows {
+        let height = |lists: &[Vec<String>], share: usize| {
+            lists.iter().map(|list| list.len().min(share)).sum::<usize>()
+        };
+        while height(lists, LIST_ROWS_MIN) > room {
+            lists = &lists[1..];
+        }
+        let longest = lists.iter().map(Vec::len).max().unwrap_or(0);
+        let share =
+            (LIST_ROWS_MIN..=longest).rfind(|&share| height(lists, share) <= room).unwrap_or(LIST_ROWS_MIN);
+
+        let mut rows = Rows::default();
+        for mut list in lists.iter().cloned() {
+            if list.len() > share {
+                let start = (share / 3).max(2);
+                let omitted = list.len() - share + 1;
+                list.splice(start..start + omitted, [format!("  … {omitted} more lines")]);
+            }
+            for line in list {
+                let next = Paragraph::of_line(INDENT, &line).rows(self.columns, 1);
+                rows.text.append(&next.text);
+                rows.count += next.count;
+            }
+        }
+        rows
+    }
+
     /// Adds what is wrong. `rows_max` replaces the usual rows of a paragraph.
     pub(in crate::cli) fn finding(&mut self, text: &str, rows_max: Option<usize>) {
         let rows_max = rows_max.unwrap_or(Rank::Always.rows_max());
@@ -255,17 +304,21 @@ impl Screen {
                     paragraph.rows(self.columns, room.min(*rows_max))
                 }
                 Part::Whole(rows) if rows.count <= room => rows.clone(),
+                Part::Lists(lists) => self.rows_of_lists(lists, room.min(LISTS_ROWS_MAX)),
                 Part::Prose { .. } | Part::Whole(_) => continue,
             };
             left = left.saturating_sub(shown[index].count);
         }
 
         for (index, (_, part)) in order {
-            if let (Part::Prose { paragraph, .. }, 1..) = (part, left) {
-                let room = left.saturating_add(shown[index].count);
-                shown[index] = paragraph.rows(self.columns, room);
-                left = room.saturating_sub(shown[index].count);
-            }
+            let room = left.saturating_add(shown[index].count);
+            shown[index] = match part {
+                _ if left == 0 => break,
+                Part::Prose { paragraph, .. } => paragraph.rows(self.columns, room),
+                Part::Lists(lists) => self.rows_of_lists(lists, room),
+                Part::Whole(_) => continue,
+            };
+            left = room.saturating_sub(shown[index].count);
         }
         shown
     }
@@ -312,6 +365,17 @@ mod tests {
                 assert!(lines.iter().any(|line| line.starts_with(start)), "{start} is not in {lines:#?}");
             }
         }
+    }
+
+    #[test]
+    fn the_longest_list_loses_its_middle() {
+        let mut screen = Screen::new(40, 24);
+        screen.lists(Rank::Calls, [("a", vec!["1"]), ("b", vec!["1", "2", "3", "4", "5", "6"])].into_iter());
+        let with_rows = |rows| lines(&screen.clone().with_rows(rows)).concat();
+        assert_eq!(with_rows(9), "  a:  1  b:  1  2  3  4  5  6");
+        assert_eq!(with_rows(7), "  a:  1  b:  1    … 3 more lines  5  6");
+        assert_eq!(with_rows(4), "  b:  1    … 4 more lines  6");
+        assert_eq!(with_rows(3), "");
     }
 
     #[test]

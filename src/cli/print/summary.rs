@@ -50,7 +50,10 @@ impl Summary<'_> {
             screen.blank_line(Rank::Detail);
         }
 
-        let ranks = [Rank::Evidence, Rank::Events, Rank::Always, Rank::Always];
+        // Without a next step, only this command leads to the usual causes.
+        let meaning =
+            if self.outcome.lines.first(Kind::Help).is_some() { Rank::Evidence } else { Rank::Example };
+        let ranks = [meaning, Rank::Events, Rank::Always, Rank::Always];
         for (rank, reference) in
             ranks.into_iter().zip([self.meaning(), self.events(), self.repeat(), self.page()])
         {
@@ -92,7 +95,7 @@ impl Summary<'_> {
         }
         let folder = self.folder?;
         let is_anomaly = *verdict == Status::Invalid && failure.is_none() && !wrong_operations.is_empty();
-        let option = if is_anomaly || has_way { " --moment" } else { "" };
+        let option = if is_anomaly || has_way || !self.outcome.calls.is_empty() { " --moment" } else { "" };
         Some(("events", format!("{} logs {}{option}", self.program, quoted(folder.as_os_str()))))
     }
 
@@ -121,7 +124,7 @@ pub(in crate::cli) fn full_lines(lines: &Lines) -> Text {
         }
         match line.kind {
             Kind::Stderr => text.push_output(format_args!("    {}", line.text)),
-            Kind::Moment => text.push(format_args!("  {}:", line.text)),
+            Kind::Moment | Kind::Operation => text.push(format_args!("  {}:", line.text)),
             Kind::State | Kind::Hop => text.push(format_args!("    {}", line.text)),
             _ => text.push(format_args!("  {}", line.full())),
         }
@@ -160,6 +163,12 @@ pub(in crate::cli) fn add_lines(screen: &mut Screen, lines: &Lines) {
         screen.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
     }
 
+    screen.lists(
+        Rank::Calls,
+        lines
+            .of_operations()
+            .map(|operation| (operation[0].short(), operation[1..].iter().map(Line::short).collect())),
+    );
     add_hops(screen, lines);
     texts(Kind::Overview).for_each(|total| screen.figure(total));
     // The other lines of an experiment have its first difference, which is often a correct reaction.

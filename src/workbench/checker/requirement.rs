@@ -22,6 +22,21 @@ impl Requirement {
         }
     }
 
+    /// Says what the request that broke the requirement has to return.
+    pub(crate) const fn rule(self) -> &'static str {
+        match self {
+            Self::StoresWrites => {
+                "a read in a `txn` has to return what earlier transactions of its node wrote"
+            }
+            Self::ReplicatesWrites => {
+                "a read in a `txn` has to return the writes of other nodes too, at least after some time"
+            }
+            Self::StoresCommits => {
+                "`list_committed_offsets` has to return the offsets that `commit_offsets` has acknowledged"
+            }
+        }
+    }
+
     /// The workload whose histories the requirement can check.
     const fn workload(self) -> &'static str {
         match self {

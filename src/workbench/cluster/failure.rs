@@ -99,6 +99,7 @@ pub(crate) enum ProtocolErrorKind {
     BlankLine,
     NotJson {
         expected: &'static str,
+        has_two_messages: bool,
     },
     /// `src`, `dest`, `body` or `id` is missing or has a wrong type.
     InvalidEnvelope {

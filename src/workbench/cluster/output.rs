@@ -91,7 +91,7 @@ impl<E> Cluster<E> {
                 let mut parser = mem::take(&mut self.parser);
                 let result = match UncheckedEnvelope::parse(&mut parser, Line::new(bytes)) {
                     Ok(envelope) => self.handle_unchecked(bytes, &envelope, on_message),
-                    Err(error) => Err(not_json(&error)),
+                    Err(error) => Err(not_json(&error, bytes)),
                 };
                 self.parser = parser;
                 result
@@ -100,7 +100,7 @@ impl<E> Cluster<E> {
                 kind: ProtocolErrorKind::BlankLine,
                 reason: format!("{EXPECTED}; found a blank line"),
             }),
-            Read::NotJson(error) => Err(not_json(&error)),
+            Read::NotJson(error) => Err(not_json(&error, bytes)),
             Read::TooLong(_) => unreachable!("it is a whole line"),
         });
         self.reader = Some(reader);
@@ -257,7 +257,7 @@ fn invalid_envelope(error: SchemaError) -> ProtocolError {
     ProtocolError { kind: ProtocolErrorKind::InvalidEnvelope { field: error.field }, reason }
 }
 
-fn not_json(error: &SyntaxError) -> ProtocolError {
+fn not_json(error: &SyntaxError, line: &[u8]) -> ProtocolError {
     let expected = match error {
         SyntaxError::Empty => "an object",
         SyntaxError::NotUtf8 { .. } => "UTF-8",
@@ -266,8 +266,10 @@ fn not_json(error: &SyntaxError) -> ProtocolError {
         SyntaxError::TooLong { .. } => "a shorter line",
         SyntaxError::TooDeep { .. } => "fewer levels of nesting",
     };
+    let values = serde_json::Deserializer::from_slice(line).into_iter::<serde_json::Value>();
+    let messages = values.take(2).flatten().filter(|value| value.get("body").is_some());
     ProtocolError {
-        kind: ProtocolErrorKind::NotJson { expected },
+        kind: ProtocolErrorKind::NotJson { expected, has_two_messages: messages.count() == 2 },
         reason: format!("{EXPECTED}; not JSON: {error}"),
     }
 }

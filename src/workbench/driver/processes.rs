@@ -106,6 +106,7 @@ pub fn run(
         return Err(io::Error::other("a plan with `hosts` or `isolate` needs virtual time"));
     }
     let nodes = world.settings().node_numbers();
+    world.waits_mut().is_real_time = true;
     world.event_log().shows_stderr = program.shows_stderr;
     let mut processes = Processes::start(program, nodes.clone())?;
     let result = processes.drive(world, &mut each_turn);

@@ -1,5 +1,6 @@
 //! The operations, messages, faults and lines of stderr of a finished test, in one order.
 
+pub(crate) mod calls;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod causes;
 #[cfg(all(unix, feature = "cli"))]

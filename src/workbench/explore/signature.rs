@@ -125,7 +125,7 @@ fn write_protocol_error(kind: &ProtocolErrorKind, f: &mut fmt::Formatter<'_>) ->
     match kind {
         ProtocolErrorKind::LineTooLong => f.write_str("line too long"),
         ProtocolErrorKind::BlankLine => f.write_str("blank line"),
-        ProtocolErrorKind::NotJson { expected } => write!(f, "not JSON, expected {expected}"),
+        ProtocolErrorKind::NotJson { expected, .. } => write!(f, "not JSON, expected {expected}"),
         ProtocolErrorKind::InvalidEnvelope { field } => write!(f, "invalid {field} in a message"),
         ProtocolErrorKind::UnknownKey => f.write_str("unknown key in a message"),
         ProtocolErrorKind::UnknownSrc => f.write_str("unknown src"),

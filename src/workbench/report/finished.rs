@@ -1,6 +1,7 @@
 //! The input of a report.
 
 use crate::workbench::checker::Verdict;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
@@ -92,6 +93,11 @@ impl<'a> Report<'a> {
         }
         states.lines.extend(states.hidden_nodes().map(|line| line + ": see `logs --at`"));
         states
+    }
+
+    /// The messages of the wrong operations.
+    pub(super) fn calls(&self) -> Vec<Calls> {
+        if self.cut_short.is_some() { Vec::new() } else { Calls::of_failure(self.world, self.results) }
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.

@@ -13,6 +13,7 @@ use crate::workbench::checker::stats::{Counts, Stats};
 use crate::workbench::checker::{Quantiles, Verdict};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::files::{self, Fault, VERSION};
 use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::{millis, with_path};
@@ -50,6 +51,8 @@ pub(crate) struct Outcome {
     pub(crate) crossing: Option<String>,
     pub(crate) wrong_operations: Vec<usize>,
     pub(crate) moment: Option<Moment>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) calls: Vec<Calls>,
     pub(crate) faults: Vec<Fault>,
 
     /// Names the nodes, and says how they ran.
@@ -175,6 +178,7 @@ impl Outcome {
             Verdict::Invalid => Status::Invalid,
             Verdict::Unknown => Status::Unknown,
         };
+        let calls = report.calls();
         let mut gaps = Gaps::default();
         if verdict == Status::Valid {
             gaps.extend(results.wrong_refusal.clone());
@@ -192,7 +196,8 @@ impl Outcome {
             },
             failure: results.failure.as_ref().map(|failure| ended(report, failure)),
             finding: lead.as_ref().map(|lead| lead.name.to_owned()),
-            lines: summary::lines(report, lead.as_ref()),
+            lines: summary::lines(report, lead.as_ref(), &calls),
+            calls,
             explanations: report.explain(),
             stderr_cause: results.logged.cause.as_ref().map(|cause| cause.sentence.clone()),
             causes: results.why.iter().map(|why| why.sentence.clone()).collect(),

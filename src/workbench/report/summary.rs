@@ -7,6 +7,7 @@ use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
 use crate::workbench::cluster::FailureKind;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::states::States;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{brief, thousands};
@@ -15,7 +16,7 @@ use crate::workbench::verdict::lead::Lead;
 use crate::workbench::verdict::line::{Kind, Line, Lines};
 
 /// Returns all lines of a test. `lead` is that of the report.
-pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>) -> Lines {
+pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>, calls: &[Calls]) -> Lines {
     let Report { results, last_words, cut_short, .. } = *report;
     let is_valid = results.verdict == Verdict::Valid && cut_short.is_none();
     let mut lines = report.reasons(lead);
@@ -44,7 +45,14 @@ pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>) -> Lines {
     lines.0.extend(totals.map(|total| Line::new(Kind::Overview, total).at_end()));
     add_figures(report, is_valid, &mut lines);
     lines.0.extend(results.excess.lines.0.iter().cloned().map(Line::at_end));
-    lines.finish(lead.and_then(|lead| results.help(lead)))
+
+    let has_why = lines.first(Kind::Cause).or(lines.first(Kind::Mistake)).is_some();
+    let calls = if has_why { &[] } else { calls };
+    for operation in calls {
+        lines.0.push(Line::new(Kind::Operation, operation.title()).at_end());
+        lines.0.extend(operation.lines().map(|line| Line::new(Kind::Call, line).at_end()));
+    }
+    lines.finish(lead.and_then(|lead| results.help(lead, report.world, !calls.is_empty())))
 }
 
 /// Names the first operations that an invalid verdict is about, with their nodes and times.

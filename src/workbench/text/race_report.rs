@@ -41,11 +41,19 @@ pub(crate) struct RaceReader {
 struct Access {
     /// Such as `read` or `previous atomic write`.
     kind: String,
-    /// The innermost frame of the user's code.
-    place: Option<String>,
+    /// The innermost frame of the most telling code.
+    place: Option<(Code, String)>,
     /// Go prints a function in the line before its file.
     function: String,
     is_complete: bool,
+}
+
+/// Whose code a frame is, from the most telling to the least.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Code {
+    User,
+    Library,
+    Standard,
 }
 
 impl RaceReader {
@@ -119,19 +127,23 @@ impl Access {
 
         let mut parts = place.split(':');
         let (Some(path), Some(number)) = (parts.next(), parts.next()) else { return };
-        if !is_of_library(path)
-            && !is_standard_go(function)
-            && !LIBRARIES.iter().any(|part| path.contains(part))
-        {
-            self.place =
-                Some(format!("{}:{number} ({function})", path.rsplit('/').next().unwrap_or_default()));
-            self.is_complete = true;
+        let code = if is_standard_go(function) || LIBRARIES.iter().any(|part| path.contains(part)) {
+            Code::Standard
+        } else if is_of_library(path) {
+            Code::Library
+        } else {
+            Code::User
+        };
+        if self.place.as_ref().is_none_or(|(known, _)| code < *known) {
+            let file = path.rsplit('/').next().unwrap_or_default();
+            self.place = Some((code, format!("{file}:{number} ({function})")));
         }
     }
 
     fn describe(&self) -> String {
         match &self.place {
-            Some(place) => format!("{} at {place}", self.kind),
+            Some((Code::User, place)) => format!("{} at {place}", self.kind),
+            Some((_, place)) => format!("{} in a library at {place}", self.kind),
             None => format!("{} in a library or without line numbers", self.kind),
         }
     }
@@ -168,6 +180,14 @@ mod tests {
             read(c).unwrap(),
             "data race between the write at node.cc:5 (add(int, int)) and the previous atomic read at node.cc:9 (get)"
         );
+    }
+
+    #[test]
+    fn a_stack_without_the_user_names_its_library() {
+        let report = "WARNING: DATA RACE\nRead at 0x1 by goroutine 9:\n  main.gossip()\n      /a/main.go:41 +0x1\n\n\
+            Previous write at 0x1 by goroutine 8:\n  runtime.mapassign()\n      /go/src/runtime/map.go:1 +0x1\n  \
+            lib.Init()\n      /go/pkg/mod/lib/node.go:49 +0x1\n  lib.Run()\n      /go/pkg/mod/lib/node.go:9 +0x1\n==================";
+        assert!(read(report).unwrap().ends_with("previous write in a library at node.go:49 (lib.Init)"));
     }
 
     #[test]

@@ -16,11 +16,14 @@ const WRONG_RESULT: &str = "wrong-result";
 pub(crate) const CUT_PLAN: &str = "cut-plan";
 
 const EXCEPTION: &str = "exception";
+const NOT_A_MESSAGE: &str = "not-a-message";
 
 /// The findings about responses that show their cause. The others can have several causes.
 const OWN_CAUSES: [&str; 4] = [EXCEPTION, "isolated", "wrong-echo", "refused-echo"];
 
 const EVENTS: &str = "read the events with `messenger logs --moment`";
+const AGREE: &str = "if replicas keep a log, `agree!` compares them: `messenger help agree`";
+const SHARED_STDOUT: &str = "two messages are on one line: write each with its line break in one call, and hold a lock if threads share stdout";
 
 fn usual_causes(finding: &str) -> String {
     format!("`messenger help {finding}` has the usual causes")
@@ -157,26 +160,46 @@ impl Results {
         self.has_exception() && !has_cause
     }
 
-    /// Returns the next step: the remedy for a cause that the test has shown, or else the next command.
-    pub(crate) fn help(&self, lead: &Lead<'_>) -> Option<String> {
+    /// Returns the next step: advice that holds for each cause that is still possible, or else the next command.
+    ///
+    /// A summary that `shows_calls` needs no command for the events.
+    pub(crate) fn help(&self, lead: &Lead<'_>, world: &World, shows_calls: bool) -> Option<String> {
         let remedy =
             self.why.first().and_then(|why| why.remedy).filter(|_| lead.has_cause && lead.name != EXCEPTION);
-        let is_own_cause =
-            OWN_CAUSES.contains(&lead.name) || !matches!(lead.reason, Reason::Anomaly | Reason::Unresponsive);
-        let step = match remedy {
-            Some(remedy) => remedy.to_owned(),
-            None if is_own_cause => return catalog::next_step(lead.name, self.workload),
-            // The logs of replicas can agree on a write for which a client got an error.
-            None if lead.name == "nonlinearizable" && self.servers.sent > 0 && !self.shows_failed_write => {
-                format!("{EVENTS}; if replicas keep a log, `agree!` shows whether their logs differ")
-            }
-            None => format!("{EVENTS}; {}", usual_causes(lead.name)),
+        // The logs of replicas can agree on a write for which a client got an error.
+        let may_disagree =
+            lead.name == "nonlinearizable" && world.has_messages_between_nodes() && !self.shows_failed_write;
+        let step = match (remedy, lead.reason) {
+            (Some(remedy), _) => remedy.to_owned(),
+            _ if OWN_CAUSES.contains(&lead.name) => return catalog::next_step(lead.name, self.workload),
+            _ if lead.name == NOT_A_MESSAGE => return self.help_for_line(),
+            _ if may_disagree => AGREE.to_owned(),
+            _ if shows_calls => return None,
+            (_, Reason::Anomaly | Reason::Unresponsive) => format!("{EVENTS}; {}", usual_causes(lead.name)),
+            (_, Reason::Unavailable) => usual_causes(lead.name),
+            (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
+            _ => return catalog::next_step(lead.name, self.workload),
         };
         Some(if self.has_exception() { format!("first check the error on stderr; {step}") } else { step })
     }
 
+    /// Returns the next step after a line that is no message.
+    fn help_for_line(&self) -> Option<String> {
+        let breach = self.breaches.first().or(self.failure.as_ref())?;
+        match breach.kind {
+            FailureKind::Protocol(ProtocolErrorKind::NotJson { has_two_messages: true, .. }) => {
+                Some(SHARED_STDOUT.to_owned())
+            }
+            // Such a line can be meant as a message, and the finding says what is wrong with it.
+            _ if breach.line.as_ref().is_none_or(|line| line.starts_with('{')) => {
+                Some(usual_causes(NOT_A_MESSAGE))
+            }
+            _ => catalog::next_step(NOT_A_MESSAGE, self.workload),
+        }
+    }
+
     /// The first reason that decides the verdict, or the missing handler behind it.
-    fn main_reason(&self) -> Option<&Reason> {
+    pub(crate) fn main_reason(&self) -> Option<&Reason> {
         let mut reasons = self.reasons.iter();
         match self.verdict {
             Verdict::Valid => None,
@@ -276,7 +299,7 @@ const fn failure_name(kind: &FailureKind) -> &'static str {
             | ProtocolErrorKind::BlankLine
             | ProtocolErrorKind::NotJson { .. }
             | ProtocolErrorKind::InvalidEnvelope { .. }
-            | ProtocolErrorKind::UnknownKey => "not-a-message",
+            | ProtocolErrorKind::UnknownKey => NOT_A_MESSAGE,
             ProtocolErrorKind::UnknownSrc | ProtocolErrorKind::UnknownDest => "unknown-address",
             ProtocolErrorKind::MissingInReplyTo => "no-in-reply-to",
             ProtocolErrorKind::InvalidHeader { .. } | ProtocolErrorKind::WrongResponse { .. } => {

@@ -36,6 +36,10 @@ pub(crate) enum Kind {
     Cause,
     /// A message on the way of a slow value.
     Hop,
+    /// The title of the messages of a wrong operation.
+    Operation,
+    /// One of these messages.
+    Call,
     /// The number of all operations, or their latency.
     Overview,
     /// Another figure of the whole test.
@@ -135,6 +139,12 @@ impl Lines {
     /// The lines that explain a missed limit, if the test is valid.
     pub(crate) fn of_limits(&self) -> impl Iterator<Item = &Line> {
         self.of_kind(Kind::Cause).chain(self.of_kind(Kind::Hop))
+    }
+
+    /// Returns the title and the messages of each wrong operation.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn of_operations(&self) -> impl Iterator<Item = &[Line]> {
+        self.0.chunk_by(|_, next| next.kind == Kind::Call).filter(|lines| lines[0].kind == Kind::Operation)
     }
 
     pub(crate) fn first(&self, kind: Kind) -> Option<&str> {

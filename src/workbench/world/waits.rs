@@ -8,6 +8,8 @@ use crate::time::{Duration, Instant};
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(crate) struct Waits {
+    /// Whether the nodes take real time to react.
+    pub(crate) is_real_time: bool,
     /// For each unresponsive node, what its threads do at the end of the test.
     pub(crate) threads: BTreeMap<usize, String>,
     /// For each node, the virtual time in which a thread has polled or computed without a wait.

@@ -5,6 +5,8 @@ const checkEvents = async () => {
   has(selectedRow(), "wrong op 19 at n0: generate → 9007199254740993");
   has(callouts(), "wrong, n0: generate");
   has(detail(), "stderr of n0 during the operation" + logged);
+  has(detail(), "messages of operation 19");
+  has([...document.querySelectorAll("pre.calls")].at(-1).textContent, "n0 generate => generate_ok id=9007199254740993");
   check(!document.querySelector("#timeline b"), "a text became markup");
 
   $("events-related").click();

@@ -65,7 +65,7 @@ fn a_missing_lock_fails_its_task_and_its_search() {
         [("3b", "read"), ("3c", "gossip"), ("5a", "poll"), ("5a", "list_committed_offsets"), ("6a", "txn")]
     {
         let output = run_in(root, &format!("test --task {task} --sim --bin ./checked -- {handler}"), 1);
-        assert_has(&output, &["data race between the ", "and the previous ", "help: hold the same lock"]);
+        assert_has(&output, &["data race between the ", "and the previous ", "help: read the stacks"]);
         assert_eq!(output.matches(" at racy.go:").count(), 2, "{output}");
         run_in(root, &format!("test --plan store/latest --sim --bin ./checked -- {handler}"), 1);
         run_in(root, &format!("test --task {task} --seed 1 --time-limit 2 --sim --bin ./checked -- none"), 0);

@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::time::{Duration, Instant};
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::moment::Moment;
 use crate::workbench::report::finished::Report;
 use crate::workbench::text::format::printable;
@@ -37,6 +38,16 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     let is_damage = place.time_us < moment.noticed_us;
     let noticed = focus.operation.map(|index| world.history()[index].interval.invoked).filter(|_| is_damage);
 
+    let calls = report.calls();
+    let of_operation = |calls: &Calls| {
+        json!({
+            "operation": calls.operation,
+            "title": calls.title(),
+            "lines": calls.lines().map(|line| printable(&line).into_owned()).collect::<Vec<_>>(),
+            "messages": calls.steps.iter().flat_map(|step| &step.messages).collect::<Vec<_>>(),
+        })
+    };
+
     let mut times = vec![focus.at];
     let indices = operations.iter().chain(&focus.operation).chain(&place.operation);
     for invocation in indices.filter_map(|&index| world.history().get(index)) {
@@ -70,6 +81,7 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
         },
         "operations": operations,
         "messages": messages,
+        "calls": calls.iter().map(of_operation).collect::<Vec<_>>(),
         "from": from.as_micros().saturating_sub(margin),
         "to": to.as_micros() + margin,
     }))
@@ -83,6 +95,7 @@ fn of_way(way: &Way) -> Json {
         "node": null,
         "moment": {"operation": way.operation, "message": null, "node": null, "at": way.added.as_micros()},
         "operations": [way.operation],
+        "calls": [],
         "messages": way.hops.iter().map(|hop| hop.message.id).collect::<Vec<_>>(),
         "from": way.added.as_micros().saturating_sub(margin),
         "to": way.arrived.as_micros() + margin,

@@ -11,12 +11,12 @@ use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
 pub(super) const REACTION_MAX: Duration = Duration::from_millis(1);
 
 /// A request of a client or a node.
-pub(super) struct Call<'a> {
-    pub(super) request: &'a Entry,
+pub(crate) struct Call<'a> {
+    pub(crate) request: &'a Entry,
     /// The `type` of the request.
     pub(super) kind: String,
     /// The first response that arrived, or else the last one that was sent.
-    pub(super) response: Option<&'a Entry>,
+    pub(crate) response: Option<&'a Entry>,
 }
 
 impl<'a> Call<'a> {
@@ -56,7 +56,7 @@ impl<'a> Call<'a> {
 /// Many libraries give each message a `msg_id`. So a message to a node is no call if its type never gets a response, and if
 /// the nodes went on after such a message: its sender responded to a client, or its receiver at once sent back a
 /// message of another type.
-pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
+pub(crate) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // Any node can respond to a client.
     let key =
         |caller: Address, callee: Address, msg_id| (caller, (!caller.is_client()).then_some(callee), msg_id);
@@ -121,7 +121,7 @@ fn has_reaction(call: &Call<'_>, back: &BTreeMap<String, Vec<Instant>>) -> bool 
 }
 
 /// Returns the time at which a message first arrived.
-pub(super) fn arrival(entry: &Entry) -> Option<Instant> {
+pub(crate) fn arrival(entry: &Entry) -> Option<Instant> {
     entry.received.iter().copied().min()
 }
 
@@ -131,7 +131,7 @@ pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
 }
 
 /// The `type`, `msg_id` and `in_reply_to` of a message.
-pub(super) fn header(entry: &Entry) -> BodyHeader {
+pub(crate) fn header(entry: &Entry) -> BodyHeader {
     serde_json::from_str(&entry.body).unwrap_or_default()
 }
 

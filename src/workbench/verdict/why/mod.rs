@@ -12,7 +12,7 @@
 //! Keys, offsets and other small numbers are no evidence by themselves, because they occur in many fields. The lost values of a set are
 //! explained, but not the values that were in transit during a read.
 
-mod calls;
+pub(crate) mod calls;
 mod chain;
 mod denied;
 mod doubled;
@@ -25,7 +25,7 @@ mod offsets;
 mod overwritten;
 mod reason;
 mod redelivered;
-mod service;
+pub(crate) mod service;
 mod sockets;
 mod stale;
 mod sum;

@@ -8,16 +8,16 @@ use super::calls::{field, header};
 use crate::workbench::environment::journal::{Address, Entry};
 
 /// A request to a key-value service, and the response.
-pub(super) struct Exchange<'a> {
-    pub(super) request: &'a Entry,
-    pub(super) response: &'a Entry,
+pub(crate) struct Exchange<'a> {
+    pub(crate) request: &'a Entry,
+    pub(crate) response: &'a Entry,
     /// The key, as JSON.
     pub(super) key: String,
-    pub(super) effect: Effect,
+    pub(crate) effect: Effect,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     /// A `read`, also of a key that does not exist.
     Read,
     Write,
@@ -29,11 +29,11 @@ pub(super) enum Effect {
 
 impl Exchange<'_> {
     /// The service and the key.
-    pub(super) fn place(&self) -> (Address, &str) {
+    pub(crate) fn place(&self) -> (Address, &str) {
         (self.request.dest, &self.key)
     }
 
-    pub(super) const fn is_change(&self) -> bool {
+    pub(crate) const fn is_change(&self) -> bool {
         matches!(self.effect, Effect::Write | Effect::Swap)
     }
 
@@ -54,7 +54,7 @@ impl Exchange<'_> {
 }
 
 /// Returns the calls to services in the order of their responses, which is that of their effects.
-pub(super) fn exchanges(entries: &[Entry]) -> Vec<Exchange<'_>> {
+pub(crate) fn exchanges(entries: &[Entry]) -> Vec<Exchange<'_>> {
     let mut requests = BTreeMap::new();
     let mut exchanges = Vec::new();
     for entry in entries {

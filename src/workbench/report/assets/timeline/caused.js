@@ -3,6 +3,8 @@
 // Maximum number of messages that are listed for an operation.
 const CAUSED_MAX = 20000;
 
+const wrongCalls = data.opening?.calls ?? [];
+
 /** @param {Message} message */
 const clientOf = (message) => [message.src, message.dest].find((name) => /^c\d+$/.test(name));
 
@@ -26,10 +28,12 @@ const valuesOf = (operation) => {
 // Returns the messages of an operation's client, and the calls of its node with their responses.
 /** @param {Operation} operation */
 const exchangedFor = (operation) => {
+  const known = wrongCalls.find((calls) => calls.operation === operation.index);
+  if (known) return known.messages.map(placeOfMessage).filter((place) => place >= 0);
+
   const { client, invoked, completed } = operation, node = data.nodes[operation.node];
-  // The calls of the node belong to this operation if the node has no other operation at the same time. For a wrong
-  // operation, a call too many is better than a missing one.
-  const hasCalls = wrong.has(operation.index) || !operations.some((other) =>
+  // The calls of the node belong to this operation if the node has no other operation at the same time.
+  const hasCalls = !operations.some((other) =>
     other !== operation && other.node === operation.node && other.invoked <= completed && other.completed >= invoked);
 
   const places = [], calls = new Set();

@@ -71,6 +71,7 @@ const evidenceDetail = (place) => {
 const reasonDetail = () => [
   ...(data.opening.reason ? [element("p", { class: "fail" }, data.opening.reason.split("; ")[0])] : []),
   ...evidence.places.map(evidenceDetail),
+  ...wrongCalls.flatMap(({ title, lines }) => [element("p", { class: "note" }, title), element("pre", { class: "calls" }, lines.join("\n"))]),
 ];
 
 // Leads from the moment of the damage to the operation that shows it.

@@ -67,6 +67,13 @@ const selectionOf = (parts) => {
   return place >= 0 ? selectionOfMessage(place) : NOTHING;
 };
 
+// Adds the events of the messages that the operations of the first error caused.
+/** @param {Selected} selection */
+const withWrongCalls = (selection) => {
+  const places = wrongCalls.flatMap((calls) => calls.messages).map(placeOfMessage).filter((place) => place >= 0);
+  return { ...selection, related: new Set([...selection.related, ...eventsOfMessages(places.sort((a, b) => a - b))]) };
+};
+
 /** @param {number} start @param {number} end */
 const view = (start, end) => {
   const span = clamp(end - start, 20, last - first);
@@ -107,6 +114,7 @@ const writeAddress = () => {
 const readAddress = (address) => {
   const parts = new URLSearchParams(address.slice(1));
   selected = selectionOf(parts);
+  if (selected.address && selected.address === momentAddress) selected = withWrongCalls(selected);
   sheet = +parts.get("sheet") - 1 > 0 ? Math.floor(+parts.get("sheet")) - 1 : 0;
   if (+parts.get("page") >= 1) page = Math.floor(+parts.get("page")) - 1;
 

@@ -41,6 +41,8 @@ interface Opening {
   messages: number[];
   node: string | null;
   moment: Moment;
+  /** The messages of each operation of the first error. */
+  calls: { operation: number; title: string; lines: string[]; messages: number[] }[];
   from: number;
   to: number;
 }

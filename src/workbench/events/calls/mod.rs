@@ -1,0 +1,105 @@
+//! What the nodes did for a wrong operation: its request, the messages for it, and its response.
+//!
+//! These lines are facts of the journal, and claim no cause.
+
+mod owners;
+mod steps;
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use self::steps::{Messages, Step};
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::question::Question;
+use crate::workbench::history::Invocation;
+use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::{Reason, Results};
+use crate::workbench::world::World;
+
+/// Maximum operations of one failure.
+const OPERATIONS_MAX: usize = 3;
+
+/// An entry of `calls` in `results.json`.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Calls {
+    /// The index in the history.
+    pub(crate) operation: usize,
+    pub(crate) steps: Vec<Step>,
+}
+
+impl Calls {
+    /// Returns the calls of the operations that an invalid verdict is about, in the order of their starts.
+    pub(crate) fn of_failure(world: &World, results: &Results) -> Vec<Self> {
+        let operations = wrong_operations(world, results);
+        if operations.is_empty() {
+            return Vec::new();
+        }
+        let messages = Messages::of(world);
+        let all =
+            operations.into_iter().map(|operation| Self { operation, steps: messages.steps(operation) });
+        all.filter(|calls| !calls.steps.is_empty()).collect()
+    }
+
+    pub(crate) fn title(&self) -> String {
+        let is_certain = self.steps.iter().all(|step| step.is_certain);
+        let legend = if is_certain { "" } else { " (? = probably for this operation)" };
+        format!("messages of operation {}{legend}", self.operation)
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        self.steps.iter().map(Step::line)
+    }
+}
+
+/// Returns the messages that a failure would show for each operation, and whether each one is certain.
+#[cfg(feature = "internals")]
+pub fn messages_of_operations(world: &World) -> Vec<Vec<(usize, bool)>> {
+    let messages = Messages::of(world);
+    let of_step = |step: Step| step.messages.into_iter().map(move |message| (message, step.is_certain));
+    (0..world.history().len())
+        .map(|operation| messages.steps(operation).into_iter().flat_map(of_step).collect())
+        .collect()
+}
+
+fn wrong_operations(world: &World, results: &Results) -> BTreeSet<usize> {
+    let history = world.history();
+    let has_failed = |invocation: &Invocation| invocation.answer().is_none();
+    match results.main_reason() {
+        _ if results.verdict != Verdict::Invalid => BTreeSet::new(),
+        Some(Reason::Anomaly | Reason::Unresponsive) => {
+            operations_of_anomaly(world, results).unwrap_or_default()
+        }
+        // The first operation can fail for a good reason, such as an election.
+        Some(Reason::NoSuccess(kind)) => history
+            .iter()
+            .rposition(|invocation| invocation.operation.f == kind && has_failed(invocation))
+            .into_iter()
+            .collect(),
+        Some(Reason::Unavailable) => history.iter().position(has_failed).into_iter().collect(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// Returns the first wrong operation, and those that it contradicts.
+fn operations_of_anomaly(world: &World, results: &Results) -> Option<BTreeSet<usize>> {
+    let wrong = Focus::of(world, results)?.at_end_of_anomaly(world, results).operation?;
+    let questions = results.finding.questions(world.history());
+    let pairs = questions.iter().map(|question| match *question {
+        Question::Missed(ref missed) => vec![missed.write, missed.read],
+        Question::Doubled { write, read, .. } | Question::Denied { write, read, .. } => vec![write, read],
+        Question::GivenTwice { first, again, .. } => vec![first, again],
+        Question::Crossed { one, other, .. } => vec![one, other],
+        Question::Sum { read, .. } => vec![read],
+    });
+    let witnesses = results.finding.first_witnesses(world.history());
+    let pair = pairs.filter(|pair| pair.contains(&wrong)).take(1);
+
+    let mut operations = BTreeSet::from([wrong]);
+    for other in witnesses.contains(&wrong).then_some(witnesses).into_iter().chain(pair).flatten() {
+        if operations.len() < OPERATIONS_MAX {
+            operations.insert(other);
+        }
+    }
+    Some(operations)
+}

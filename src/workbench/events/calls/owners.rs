@@ -1,0 +1,283 @@
+//! Finds the request for which a node sent each message.
+//!
+//! A response names its request. For any other message, the only evidence is what the node had just received. That is
+//! enough while the node has no other request that can go on. Otherwise a lock or a timer can have resumed such a
+//! request, so the message gets a probable owner, or none.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value};
+
+use crate::time::{Duration, Instant};
+use crate::workbench::environment::journal::{Address, Entry, EventKind};
+use crate::workbench::verdict::why::calls::{header, pair};
+use crate::workbench::world::World;
+
+/// In real time, a node can react to an input for this long. In virtual time, it reacts at the same instant.
+const REACTION_MAX: Duration = Duration::from_millis(10);
+
+/// After this time without a response, the timeout of a call can resume its request.
+const TIMEOUT_MIN: Duration = Duration::from_millis(500);
+
+/// The request for which a message was sent. Each message is an index into the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Owner {
+    pub(super) request: usize,
+    pub(super) is_certain: bool,
+}
+
+/// How a message relates to the others.
+#[derive(Clone, Default)]
+pub(super) struct Relations {
+    /// The owner of a response is that of its call, so it has none here.
+    pub(super) owner: Option<Owner>,
+    pub(super) is_response: bool,
+    /// For a response, its request.
+    request: Option<usize>,
+    pub(super) expects_response: bool,
+    pub(super) response: Option<usize>,
+    /// The call after whose response the node sent this message and nothing else.
+    previous: Option<usize>,
+    /// For the request of a client, its index in the history.
+    pub(super) operation: Option<usize>,
+    /// The positions of its sending and of its first arrival among all events.
+    pub(super) sent: Option<usize>,
+    pub(super) arrived: Option<usize>,
+}
+
+/// The messages that a node received or sent at one time.
+struct Turn {
+    at: Instant,
+    inputs: Vec<usize>,
+    outputs: Vec<usize>,
+}
+
+/// Returns the relations of each message of the journal.
+pub(super) fn relations(world: &World) -> Vec<Relations> {
+    let entries = world.journal().entries();
+    let mut all: Vec<_> = entries
+        .iter()
+        .map(|entry| Relations { is_response: header(entry).in_reply_to.is_some(), ..Relations::default() })
+        .collect();
+    for call in pair(entries) {
+        let (request, response) = (index(call.request), call.response.map(index));
+        (all[request].expects_response, all[request].response) = (true, response);
+        if let Some(response) = response {
+            all[response].request = Some(request);
+        }
+    }
+
+    for turns in read_events(world, &mut all).values() {
+        let mut node = Node { world, all: &mut all, open: BTreeMap::new(), timer_types: BTreeSet::new() };
+        node.assign_all(turns);
+    }
+    all
+}
+
+pub(super) fn index(entry: &Entry) -> usize {
+    usize::try_from(entry.id).expect("the journal has all earlier messages")
+}
+
+/// Sets the positions and the operations of the messages, and returns the turns of each node.
+fn read_events(world: &World, all: &mut [Relations]) -> BTreeMap<usize, Vec<Turn>> {
+    let entries = world.journal().entries();
+    let client_of = |operation: usize| {
+        world.clients().get(&world.history().get(operation)?.process).copied().map(Address::Client)
+    };
+    let (mut running, mut by_msg_id) = (BTreeMap::new(), BTreeMap::new());
+    let mut turns = BTreeMap::<_, Vec<Turn>>::new();
+
+    for (position, event) in world.journal().events.iter().enumerate() {
+        let (message, is_input) = match event.kind {
+            EventKind::Receive { message } => (message, true),
+            EventKind::Send { message } => (message, false),
+            EventKind::Invoke { operation } => {
+                running.insert(client_of(operation), operation);
+                continue;
+            }
+            EventKind::Complete { operation } => {
+                running.remove(&client_of(operation));
+                continue;
+            }
+            _ => continue,
+        };
+        let (entry, relations) = (&entries[message], &mut all[message]);
+        if is_input { &mut relations.arrived } else { &mut relations.sent }.get_or_insert(position);
+        if entry.src.is_client() {
+            // A node can forward a request with the `src` of its client, and that copy can arrive late.
+            let operation = running.get(&Some(entry.src)).copied();
+            relations.operation = *by_msg_id.entry((entry.src, header(entry).msg_id)).or_insert(operation);
+        }
+
+        let Some(node) = if is_input { entry.dest } else { entry.src }.node() else { continue };
+        let turns = turns.entry(node).or_default();
+        if turns.last().is_none_or(|turn| turn.at != event.at || (is_input && !turn.outputs.is_empty())) {
+            turns.push(Turn { at: event.at, inputs: Vec::new(), outputs: Vec::new() });
+        }
+        let turn = turns.last_mut().expect("the node has a turn");
+        if is_input { &mut turn.inputs } else { &mut turn.outputs }.push(message);
+    }
+    turns
+}
+
+/// The state of one node, between two of its turns.
+struct Node<'a> {
+    world: &'a World,
+    all: &'a mut [Relations],
+    /// The requests that await their response, each with its calls that have got none.
+    open: BTreeMap<usize, Vec<usize>>,
+    /// The types that the node also sends while it has no request, such as heartbeats.
+    timer_types: BTreeSet<String>,
+}
+
+impl<'a> Node<'a> {
+    fn entry(&self, message: usize) -> &'a Entry {
+        &self.world.journal().entries()[message]
+    }
+
+    const fn is_real_time(&self) -> bool {
+        self.world.waits().is_real_time
+    }
+
+    fn assign_all(&mut self, turns: &[Turn]) {
+        let reaction = if self.is_real_time() { REACTION_MAX } else { Duration::ZERO };
+        for (number, turn) in turns.iter().enumerate() {
+            self.receive(turn);
+            let recent = turns[..=number].iter().rev().take_while(|earlier| turn.at <= earlier.at + reaction);
+            if !turn.outputs.is_empty() {
+                self.assign(turn, recent.flat_map(|earlier| &earlier.inputs).copied());
+            }
+        }
+    }
+
+    fn receive(&mut self, turn: &Turn) {
+        for &input in &turn.inputs {
+            if self.all[input].expects_response {
+                self.open.entry(input).or_default();
+            }
+            if let Some(call) = self.all[input].request
+                && let Some(calls) = self.all[call].owner.and_then(|owner| self.open.get_mut(&owner.request))
+            {
+                calls.retain(|&other| other != call);
+            }
+        }
+
+        // Another node can have responded, and a kill leaves requests without any response.
+        let (entries, timeout) = (self.world.journal().entries(), self.world.answer_within());
+        self.open.retain(|&request, _| {
+            let response = self.all[request].response;
+            turn.at <= response.map_or(entries[request].sent + timeout, |response| entries[response].sent)
+        });
+    }
+
+    /// Gives owners to the outputs of a turn. The node can be reacting to each of the `recent` inputs.
+    fn assign(&mut self, turn: &Turn, recent: impl Iterator<Item = usize> + Clone) {
+        let (responses, messages): (Vec<usize>, Vec<usize>) =
+            turn.outputs.iter().partition(|&&output| self.all[output].is_response);
+        let has_input = recent.clone().next().is_some();
+        let reacting = self.reacting_request(turn, recent, !responses.is_empty());
+        let answered_call = match turn.inputs[..] {
+            [input] if !self.is_real_time() => self.all[input].request,
+            _ => None,
+        };
+
+        for message in messages {
+            // In real time, a timer often fires within the time for a reaction.
+            let may_be_of_timer = self.is_real_time() && self.has_timer_type(message);
+            let owner = if has_input && !may_be_of_timer { reacting } else { self.resumed_request(message) };
+            self.all[message].owner = owner;
+            if turn.outputs.len() == 1 {
+                self.all[message].previous = answered_call;
+            }
+            if self.all[message].expects_response
+                && let Some(calls) = owner.and_then(|owner| self.open.get_mut(&owner.request))
+            {
+                calls.push(message);
+            }
+        }
+
+        if let (&[response], Some(call)) = (&responses[..], answered_call)
+            && let Some(request) = self.all[response].request
+        {
+            self.trace_back(request, call);
+        }
+        for request in responses.into_iter().filter_map(|response| self.all[response].request) {
+            self.open.remove(&request);
+        }
+    }
+
+    /// Returns the owner of the messages that follow these inputs.
+    fn reacting_request(
+        &self,
+        turn: &Turn,
+        inputs: impl Iterator<Item = usize>,
+        responds: bool,
+    ) -> Option<Owner> {
+        let mut owners = inputs.map(|input| match &self.all[input] {
+            Relations { is_response: true, request, .. } => self.all[(*request)?].owner,
+            _ => Some(Owner { request: input, is_certain: true }),
+        });
+        let mut owner = owners.next()??;
+        for other in owners {
+            owner.is_certain &= other.filter(|other| other.request == owner.request)?.is_certain;
+        }
+
+        let waits = |calls: &[usize]| {
+            !self.is_real_time() && calls.iter().any(|&call| turn.at < self.entry(call).sent + TIMEOUT_MIN)
+        };
+        let has_rival = self.open.iter().any(|(&request, calls)| request != owner.request && !waits(calls));
+        let is_new = turn.inputs.contains(&owner.request);
+        let is_running = is_new || self.open.contains_key(&owner.request);
+        // A request that ends releases its locks, so the next request goes on in the same turn.
+        if has_rival && (self.is_real_time() || !is_running || (responds && !is_new)) {
+            return None;
+        }
+        owner.is_certain &= is_running && !has_rival;
+        Some(owner)
+    }
+
+    /// Returns the owner of a message that follows a timer: a retry, or the end of a sleep.
+    fn resumed_request(&mut self, message: usize) -> Option<Owner> {
+        if self.open.is_empty() {
+            self.timer_types.insert(header(self.entry(message)).kind);
+        }
+        let may_have_slept = self.open.len() == 1 && !self.has_timer_type(message);
+        let repeats = |&call: &usize| is_retry(self.entry(message), self.entry(call));
+        let mut candidates = self
+            .open
+            .iter()
+            .filter(|(_, calls)| if calls.is_empty() { may_have_slept } else { calls.iter().any(repeats) });
+        let (&request, _) = candidates.next()?;
+        candidates.next().is_none().then_some(Owner { request, is_certain: false })
+    }
+
+    fn has_timer_type(&self, message: usize) -> bool {
+        self.timer_types.contains(&header(self.entry(message)).kind)
+    }
+
+    /// Revises the owners of a row of calls, because the node responded to `request` as soon as the last one had ended.
+    fn trace_back(&mut self, request: usize, last: usize) {
+        let is_open_question = |&call: &usize| {
+            self.all[call].sent > self.all[request].arrived
+                && self.all[call].owner.is_none_or(|owner| !owner.is_certain && owner.request != request)
+        };
+        let row = std::iter::successors(Some(last), |&call| self.all[call].previous);
+        let row: Vec<_> = row.take_while(is_open_question).collect();
+        // If the row begins with another request, the journal does not show where it passes to this one.
+        let is_unclaimed = row.iter().all(|&call| self.all[call].owner.is_none());
+        for call in row {
+            self.all[call].owner = is_unclaimed.then_some(Owner { request, is_certain: false });
+        }
+    }
+}
+
+fn is_retry(message: &Entry, call: &Entry) -> bool {
+    message.dest == call.dest && content(message) == content(call)
+}
+
+/// Returns the fields of a body without its ids.
+pub(super) fn content(entry: &Entry) -> Map<String, Value> {
+    let mut fields: Map<_, _> = serde_json::from_str(&entry.body).unwrap_or_default();
+    fields.retain(|name, _| name != "msg_id" && name != "in_reply_to");
+    fields
+}

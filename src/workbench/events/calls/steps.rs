@@ -1,0 +1,245 @@
+//! Lists the messages of one operation as lines.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use serde::{Deserialize, Serialize};
+
+use super::owners::{Relations, content, index, relations};
+use crate::json::text::{beginning, excerpt};
+use crate::time::Instant;
+use crate::workbench::environment::journal::Entry;
+use crate::workbench::text::format::{Seconds, counted};
+use crate::workbench::verdict::why::calls::{arrival, header};
+use crate::workbench::verdict::why::service::{Effect, Exchange, exchanges};
+use crate::workbench::world::World;
+
+/// Maximum messages of an operation. Of more, the first and the last half are shown.
+const MESSAGES_MAX: usize = 40;
+
+/// Maximum characters of a body, and of one of its values. A longer value keeps both ends, because lists grow at their end.
+const BODY_MAX: usize = 300;
+const VALUE_MAX: usize = 100;
+
+/// A call and its response share a line if it has at most this length, and so fits a terminal.
+const JOINED_MAX: usize = 74;
+
+/// A line about a message, about a call with its response, or about what is left out.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Step {
+    pub(crate) time_us: Option<u64>,
+    pub(crate) messages: Vec<usize>,
+    /// Whether no other request of the node can have caused the messages.
+    pub(crate) is_certain: bool,
+    pub(crate) text: String,
+}
+
+impl Step {
+    pub(crate) fn line(&self) -> String {
+        format!("{} {}", if self.is_certain { ' ' } else { '?' }, self.text)
+    }
+}
+
+/// The messages of a test, with their relations.
+pub(super) struct Messages<'a> {
+    world: &'a World,
+    entries: &'a [Entry],
+    relations: Vec<Relations>,
+    exchanges: Vec<Exchange<'a>>,
+}
+
+/// A message of the operation.
+#[derive(Clone, Copy)]
+struct Shown {
+    message: usize,
+    /// For a response, its request.
+    call: Option<usize>,
+    is_certain: bool,
+}
+
+impl<'a> Messages<'a> {
+    pub(super) fn of(world: &'a World) -> Self {
+        let entries = world.journal().entries();
+        Self { world, entries, relations: relations(world), exchanges: exchanges(entries) }
+    }
+
+    /// Returns no steps if the journal ends before the operation does.
+    pub(super) fn steps(&self, operation: usize) -> Vec<Step> {
+        let journal = self.world.journal();
+        let is_full = (self.entries.len() as u64) < journal.clients.sent + journal.servers.sent;
+        let end = self.world.history().get(operation).map(|invocation| invocation.interval.completed);
+        if is_full && end >= self.entries.last().map(|last| last.sent) {
+            return Vec::new();
+        }
+
+        let shown = self.in_order(operation);
+        let mut steps = Vec::new();
+        if shown.len() > MESSAGES_MAX {
+            self.add_steps(&shown[..MESSAGES_MAX / 2], operation, &mut steps);
+            steps.push(remark(format!("… {}", counted(shown.len() - MESSAGES_MAX, "more message"))));
+            self.add_steps(&shown[shown.len() - MESSAGES_MAX / 2..], operation, &mut steps);
+        } else {
+            self.add_steps(&shown, operation, &mut steps);
+        }
+        if let count @ 1.. = self.count_unassigned(&shown, end.unwrap_or(Instant::END)) {
+            steps
+                .push(remark(format!("not shown: {} whose operation is unknown", counted(count, "message"))));
+        }
+        steps
+    }
+
+    /// Returns the operation for which a message was sent, and whether that is certain.
+    fn operation_of(&self, mut message: usize) -> Option<(usize, bool)> {
+        let mut is_certain = true;
+        while let Some(owner) = self.relations[message].owner {
+            if !self.is_followed(owner.request) {
+                return None;
+            }
+            is_certain &= owner.is_certain;
+            message = owner.request;
+        }
+        Some((self.relations[message].operation?, is_certain))
+    }
+
+    /// Whether the receiver of a message works for its operation. Gossip is not followed, because it can reach all nodes.
+    fn is_followed(&self, message: usize) -> bool {
+        let Relations { owner, expects_response, arrived, .. } = self.relations[message];
+        let Some(owner) = owner else { return true };
+        let Some(response) = self.relations[owner.request].response else { return expects_response };
+        let responds_itself = self.entries[response].src == self.entries[message].dest;
+        responds_itself || (expects_response && arrived < self.relations[response].sent)
+    }
+
+    /// Returns the messages of an operation. A response has the place of its arrival, because its node goes on from there.
+    fn in_order(&self, operation: usize) -> Vec<Shown> {
+        let mut shown = BTreeMap::new();
+        for (message, relations) in self.relations.iter().enumerate() {
+            let Some((_, is_certain)) = self.operation_of(message).filter(|&(own, _)| own == operation)
+            else {
+                continue;
+            };
+            shown.insert(relations.sent.or(relations.arrived), Shown { message, call: None, is_certain });
+            if let Some(response) = relations.response {
+                let Relations { sent, arrived, .. } = self.relations[response];
+                shown.insert(arrived.or(sent), Shown { message: response, call: Some(message), is_certain });
+            }
+        }
+        shown.into_values().collect()
+    }
+
+    fn add_steps(&self, shown: &[Shown], operation: usize, steps: &mut Vec<Step>) {
+        for &Shown { message, call, is_certain } in shown {
+            let entry = &self.entries[message];
+            let fate = self.fate(message, call).map(|fate| format!("({fate}) ")).unwrap_or_default();
+            let text = fate + &describe(entry);
+            let can_join = |step: &&mut Step| {
+                call.is_some_and(|call| step.messages == [call] && self.entries[call].dest == entry.src)
+                    && step.text.len() + " => ".len() + text.len() <= JOINED_MAX
+            };
+            if let Some(step) = steps.last_mut().filter(can_join) {
+                step.text = format!("{} => {text}", step.text);
+                step.messages.push(message);
+            } else {
+                let at = call.and(arrival(entry)).unwrap_or(entry.sent);
+                let text = format!("{} -> {} {text}", entry.src, entry.dest);
+                steps.push(Step { time_us: Some(at.as_micros()), messages: vec![message], is_certain, text });
+            }
+            steps.extend(self.last_write(message, operation).map(remark));
+        }
+    }
+
+    /// Says what is unusual about the delivery of a message.
+    fn fate(&self, message: usize, call: Option<usize>) -> Option<String> {
+        let (entry, relations) = (&self.entries[message], &self.relations[message]);
+        match (entry.received.len(), entry.dropped) {
+            (0, Some(cause)) => Some(format!("dropped: {}", cause.name())),
+            (0, None) => Some("still in transit".to_owned()),
+            _ if relations.expects_response && relations.response.is_none() => Some("no response".to_owned()),
+            (copies @ 2.., _) if call.is_none() => Some(format!("arrived {copies} times")),
+            _ => self.earlier_response(call?).map(|kind| format!("after {} sent {kind}", entry.dest)),
+        }
+    }
+
+    /// Returns the type of the response that a node sent without waiting for the result of its call.
+    fn earlier_response(&self, call: usize) -> Option<String> {
+        let own = self.relations[self.relations[call].owner?.request].response?;
+        let result = self.relations[call].response?;
+        let is_early = self.entries[own].src == self.entries[call].src
+            && self.relations[own].sent < self.relations[result].arrived;
+        is_early.then(|| excerpt(&header(&self.entries[own]).kind).to_string())
+    }
+
+    /// For a service's response to a read, describes the last write to that key, unless the operation made it itself.
+    fn last_write(&self, response: usize, reader: usize) -> Option<String> {
+        let position =
+            self.exchanges.binary_search_by_key(&response, |exchange| index(exchange.response)).ok()?;
+        let read = Some(&self.exchanges[position]).filter(|read| read.effect == Effect::Read)?;
+        let mut earlier = self.exchanges[..position].iter();
+        let Some(write) = earlier.rfind(|write| write.is_change() && write.place() == read.place()) else {
+            return Some("  last write: none".to_owned());
+        };
+
+        let mut text = "  last write: ".to_owned();
+        match self.operation_of(index(write.request)) {
+            Some((writer, _)) if writer == reader => return None,
+            Some((writer, is_certain)) => {
+                let doubt = if is_certain { "" } else { "probably " };
+                let _ =
+                    write!(text, "{doubt}operation {writer} ({})", self.world.history()[writer].operation.f);
+            }
+            None => text += "an unknown operation",
+        }
+        if let Some(kind) = self.earlier_response(index(write.request)) {
+            let _ = write!(text, ", confirmed only after its {kind}");
+        }
+        Some(format!(
+            "{text}, from {} at {}: {}",
+            write.request.src,
+            Seconds(write.response.sent),
+            describe(write.request)
+        ))
+    }
+
+    /// Counts the messages without an owner that nodes sent while they had a request of the operation.
+    fn count_unassigned(&self, shown: &[Shown], end: Instant) -> usize {
+        let mut unassigned = BTreeSet::new();
+        for request in shown.iter().map(|shown| shown.message) {
+            let Relations { expects_response: true, arrived: Some(arrived), response, .. } =
+                self.relations[request]
+            else {
+                continue;
+            };
+            let Some(node) = self.entries[request].dest.node() else { continue };
+            let end = response.map_or(end, |response| self.entries[response].sent.min(end));
+            let later = self.entries[request..].iter().take_while(|entry| entry.sent <= end);
+            unassigned.extend(later.filter(|entry| entry.src.node() == Some(node)).map(index).filter(
+                |&message| {
+                    let Relations { owner, is_response, sent, .. } = self.relations[message];
+                    owner.is_none() && !is_response && sent > Some(arrived)
+                },
+            ));
+        }
+        unassigned.len()
+    }
+}
+
+const fn remark(text: String) -> Step {
+    Step { time_us: None, messages: Vec::new(), is_certain: true, text }
+}
+
+/// Formats a body as `cas key="sum" from=1 to=2`.
+fn describe(entry: &Entry) -> String {
+    let mut fields: Vec<_> = content(entry).into_iter().filter(|(name, _)| name != "type").collect();
+    // A terminal cuts the end of a line.
+    fields.sort_by_key(|(name, _)| (name != "key", name == "create_if_not_exists"));
+
+    let mut text = header(entry).kind;
+    for (name, value) in fields {
+        let mut value: Vec<char> = value.to_string().chars().collect();
+        if value.len() > VALUE_MAX {
+            value.splice(VALUE_MAX / 2..value.len() - VALUE_MAX / 2, ['…']);
+        }
+        let _ = write!(text, " {name}={}", String::from_iter(value));
+    }
+    beginning(&text, BODY_MAX).into_owned()
+}
