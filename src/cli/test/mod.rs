@@ -1,8 +1,10 @@
 //! `messenger test`: runs a workload against a cluster and reports the verdict.
 
+mod in_order;
 mod progress;
 mod runner;
 mod seeds;
+mod trial;
 
 use std::io;
 use std::path::PathBuf;
@@ -19,7 +21,7 @@ use super::job::test_args::TestArgs;
 use super::print::junit;
 use super::print::terminal::{strict_status, verdict_status};
 use super::print::text::Text;
-use super::store::clean;
+use super::store::{Store, clean};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
@@ -28,7 +30,8 @@ use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
 /// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
 pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
-    let mut runner = Runner::new(args, line);
+    let store = Store::new(&args.output.store.path);
+    let mut runner = Runner::new(args, line, &store);
     let plan = args.job.plan.as_deref().map(plans::without_links);
 
     let mut is_virtual = args.job.sim;
@@ -43,7 +46,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
 
     // The files are also written after an error.
     if args.graded.is_none() {
-        clean::finish(&runner.store, args.output.store_limit, plan.as_deref());
+        clean::finish(&store, args.output.store_limit, plan.as_deref());
     }
     if let Some(path) = &args.output.junit {
         let suite = match (plan.is_some() || args.last, args.task.is_empty()) {

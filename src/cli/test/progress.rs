@@ -6,7 +6,6 @@ use std::ops::Range;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::print::progress::with_progress_lines;
-use crate::cli::print::terminal::print_note;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;
@@ -49,6 +48,13 @@ impl Progress {
         Self { bar, is_recovering: false, failures: Failures::default(), part: start..end, shown_ms: 0 }
     }
 
+    /// Creates the progress of a test that runs beside others. It draws no bar, and prints no lines.
+    pub(super) fn hidden() -> Self {
+        let bar = ProgressBar::hidden();
+        bar.finish();
+        Self { bar, is_recovering: false, failures: Failures::default(), part: 0..0, shown_ms: 0 }
+    }
+
     /// Runs the check of a test.
     pub(super) fn check<T>(&mut self, world: &World, check: impl FnOnce() -> T) -> T {
         let message = format!("checking {}", counted(world.history().len(), "operation"));
@@ -60,12 +66,11 @@ impl Progress {
         self.with_lines(|_| check())
     }
 
-    pub(super) fn print_note(&self, note: &str) {
-        self.bar.suspend(|| print_note(&note));
-    }
-
     /// Runs a test. Prints the progress as lines if the bar is not drawn.
     pub(super) fn with_lines<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        if self.bar.is_finished() {
+            return run(self);
+        }
         with_progress_lines(&self.bar.clone(), || run(self))
     }
 

@@ -1,12 +1,15 @@
 //! Runs the tests of a job. Each one is judged, then written, and then printed.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use std::{fs, io, mem};
+use std::{fs, io, mem, thread};
 
+use super::in_order::run_in_order;
 use super::progress::Progress;
 use super::seeds;
-use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
+use super::trial::{Judged, Trial};
+use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::Job;
@@ -14,28 +17,20 @@ use crate::cli::job::test_args::TestArgs;
 use crate::cli::print::junit;
 use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::summary::Summary;
-use crate::cli::print::terminal::{
-    NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
-};
+use crate::cli::print::terminal::{NO_VERDICT, print, print_error, print_note, print_styled, verdict_status};
 use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
-use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::driver::subject::Subject;
+use crate::workbench::environment::journal::Logging;
 use crate::workbench::explore::search::{NOT_REPEATED, Replay};
-use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
-use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps, Place};
 use crate::workbench::verdict::line::Kind;
-use crate::workbench::verdict::{Results, certain};
-use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
-
-/// Time after a signal in which the check of a test has to end.
-const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
 const INCOMPLETE: &str = "the report is incomplete";
 
@@ -43,13 +38,23 @@ const INCOMPLETE: &str = "the report is incomplete";
 pub(super) struct Runner<'a> {
     pub(super) args: &'a TestArgs,
     pub(super) line: &'a CommandLine<'a>,
-    pub(super) store: Store,
+    store: &'a Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
     /// The gaps of each passed test that has some.
     pub(super) gaps: Vec<Gaps>,
-    /// The effects that no test of the running job has shown so far.
+    so_far: SoFar,
+}
+
+/// What the earlier tests of the running job have shown.
+#[derive(Default)]
+struct SoFar {
+    /// The effects that none of them has shown.
     unobserved: Gaps,
+    printed_gaps: Gaps,
+    has_printed_notes: bool,
+    /// Whether nodes have used files or ports of the machine, so that tests side by side would disturb each other.
+    has_reached_machine: bool,
 }
 
 /// A test that has ended.
@@ -63,106 +68,167 @@ struct Ended {
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>) -> Self {
-        Self {
-            args,
-            line,
-            store: Store::new(&args.output.store.path),
-            cases: Vec::new(),
-            gaps: Vec::new(),
-            unobserved: Gaps::default(),
-        }
+    pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>, store: &'a Store) -> Self {
+        Self { args, line, store, cases: Vec::new(), gaps: Vec::new(), so_far: SoFar::default() }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
     pub(super) fn run(&mut self, job: &Job<'_>) -> io::Result<u8> {
         let subject = job.program.subject(&job.plan.settings)?;
         catch_signals()?;
-
-        // On a terminal, the passed tests of a task have one line in all, and the first notes.
-        let is_quiet = !self.args.task.is_empty() && self.screen().is_some();
-        if is_quiet {
+        self.so_far = SoFar::default();
+        if self.is_quiet() {
             self.show(&self.heading(job, job.plan.settings.seed, job.count))?;
         }
-        let mut has_shown_notes = false;
-        let mut shown_gaps = Gaps::default();
-        for plan in job.plans() {
-            let started = Instant::now();
-            let (job, plan, replay) = if job.has_seeds_of_plan() {
-                self.store.create()?;
-                seeds::select(job, &subject, &self.store.path)?
-            } else {
-                (job, plan, None)
-            };
-            let seed = plan.settings.seed;
-            let heading = self.heading(job, seed, 1);
-            if !is_quiet {
-                self.show(&heading)?;
-            }
 
-            let ended = self.run_test(job, &subject, &plan, replay.as_ref(), job.can_end_early())?;
-            self.cases.push(self.case(job, &ended, started.elapsed()));
-            if !ended.outcome.gaps.is_empty() {
-                self.gaps.push(ended.outcome.gaps.clone());
-            }
-            let has_own_gap =
-                ended.outcome.gaps.iter().any(|gap| gap.is_of_run() && !shown_gaps.contains(gap));
-            shown_gaps.extend(ended.outcome.gaps.clone());
-            if is_quiet && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
-                has_shown_notes = has_shown_notes || self.show_notes(&ended.outcome)?;
-                self.show(&ended.outcome.seeds.iter().collect())?;
-                check_signal()?;
-                continue;
-            }
-
-            if is_quiet && seed != job.plan.settings.seed {
-                self.show(&heading)?;
-            }
-            let status = self.conclude(job, ended)?;
+        let mut plans = job.plans();
+        while let Some(plan) = plans.next() {
+            let status = self.run_alone(job, &subject, plan)?;
             if status != 0 {
                 return Ok(status);
+            }
+            // Only a test shows whether the nodes can run side by side.
+            if let jobs @ 2.. = self.threads_for(job) {
+                return self.run_side_by_side(job, &subject, plans, jobs);
             }
         }
         Ok(0)
     }
 
-    /// Runs a test, judges it, and writes its report.
-    fn run_test(
+    /// On a terminal, the passed tests of a task have one line in all, and the first notes.
+    fn is_quiet(&self) -> bool {
+        !self.args.task.is_empty() && self.screen().is_some()
+    }
+
+    /// Returns how many of the tests after the first one can run at a time.
+    fn threads_for(&self, job: &Job<'_>) -> usize {
+        let logging = &self.args.job.logging;
+        let prints_events = logging.log_stderr || logging.messages() != Logging::default();
+        if self.args.task.is_empty()
+            || !job.program.is_virtual
+            || prints_events
+            || self.so_far.has_reached_machine
+        {
+            return 1;
+        }
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        cores.min(usize::try_from(job.count - 1).unwrap_or(usize::MAX))
+    }
+
+    fn run_alone(&mut self, job: &Job<'_>, subject: &Subject<'_>, plan: Plan) -> io::Result<u8> {
+        let started = Instant::now();
+        let (job, plan, replay) = if job.has_seeds_of_plan() {
+            self.store.create()?;
+            seeds::select(job, subject, &self.store.path)?
+        } else {
+            (job, plan, None)
+        };
+        let trial = Trial { started, ..self.trials(job, subject)(plan)? };
+        self.introduce(&trial)?;
+        let progress = || Progress::new(trial.plan.settings.time_limit, trial.number(), job.count);
+        let judged = trial.run(progress, &AtomicBool::new(false))?;
+        self.finish(trial, judged, replay.as_ref())
+    }
+
+    /// Runs the tests after the first one. The output and the reports are those of one test at a time.
+    fn run_side_by_side(
         &mut self,
         job: &Job<'_>,
         subject: &Subject<'_>,
-        plan: &Plan,
-        replay: Option<&Replay>,
-        can_end_early: bool,
-    ) -> io::Result<Ended> {
-        let seed = plan.settings.seed;
-        let mut world = World::of_plan(plan.clone()).map_err(|error| invalid(error.to_string()))?;
-        if can_end_early {
-            world.end_early_if(certain::has_failed);
-        }
-        let folder = self.store.create_report(world.workload())?;
-        self.store.announce(&folder);
-        let command =
-            self.args.graded.clone().unwrap_or_else(|| self.line.typed_command("test", &job.flags(seed)));
-        let number = seed.wrapping_sub(job.plan.settings.seed).min(job.count - 1) + 1;
-        let mut progress = Progress::new(plan.settings.time_limit, number, job.count);
-        let mut ending = run_nodes(subject, &mut world, &folder, &command, &mut progress)?;
-
-        // The recordings are written first, so that they exist if a signal interrupts a long check.
-        let recorded = report::write_recordings(&world, &folder);
-        let give_up = || Some(format!("before the verdict: the recordings are in {}", folder.display()));
-        let check = || progress.check(&world, || Results::of_plan(&world, plan));
-        let mut results = with_deadline(job.program.is_virtual, CHECK_TIME_MAX, give_up, check);
-        drop(progress);
-
-        // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
-        let is_confirmed = || {
-            results.verdict == Verdict::Invalid && (results.failure.is_some() || certain::has_failed(&world))
+        plans: impl Iterator<Item = Plan> + Send,
+        jobs: usize,
+    ) -> io::Result<u8> {
+        // The name of a report is its millisecond, and the names have to sort as the seeds do.
+        let trials =
+            plans.inspect(|_| thread::sleep(Duration::from_millis(1))).map(self.trials(job, subject));
+        let progress = |number| {
+            (number <= job.count).then(|| Progress::new(job.plan.settings.time_limit, number, job.count))
         };
-        if world.is_shortened() && ending.cut_short.is_none() && !is_confirmed() {
-            fs::remove_dir_all(&folder).map_err(with_path(&folder))?;
-            return self.run_test(job, subject, plan, replay, false);
+        let (mut bar, mut status) = (progress(2), Ok(0));
+
+        run_in_order(
+            jobs,
+            trials,
+            |trial, is_needless| trial.map(|trial| (trial.run(Progress::hidden, is_needless), trial)),
+            |ran| {
+                drop(bar.take());
+                status = ran.and_then(|(judged, trial)| {
+                    let next = trial.number() + 1;
+                    self.introduce(&trial)?;
+                    let status = self.finish(trial, judged?, None)?;
+                    if status == 0 {
+                        bar = progress(next);
+                    }
+                    Ok(status)
+                });
+                matches!(status, Ok(0))
+            },
+            |ran| {
+                // A folder that remains is an incomplete report, which `clean` removes.
+                let _ = ran.and_then(|(_, trial)| fs::remove_dir_all(trial.folder));
+            },
+        );
+        status
+    }
+
+    /// Returns the function that creates the folder for a test of a job.
+    fn trials<'j>(
+        &self,
+        job: &'j Job<'j>,
+        subject: &'j Subject<'j>,
+    ) -> impl Fn(Plan) -> io::Result<Trial<'j>> + use<'a, 'j> {
+        let Self { args, line, store, .. } = *self;
+        move |plan| {
+            let command = args
+                .graded
+                .clone()
+                .unwrap_or_else(|| line.typed_command("test", &job.flags(plan.settings.seed)));
+            let folder = store.create_report(plan.workload)?;
+            Ok(Trial { job, subject, plan, folder, command, started: Instant::now() })
         }
+    }
+
+    fn introduce(&self, trial: &Trial<'_>) -> io::Result<()> {
+        self.store.announce(&trial.folder);
+        if self.is_quiet() {
+            return Ok(());
+        }
+        self.show(&self.heading(trial.job, trial.plan.settings.seed, 1))
+    }
+
+    /// Writes and prints a test, and returns its exit status.
+    fn finish(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> io::Result<u8> {
+        let (job, seed, started) = (trial.job, trial.plan.settings.seed, trial.started);
+        for hint in trial.subject.take_speed_hints() {
+            print_note(&hint);
+        }
+        self.so_far.has_reached_machine |= judged.world.waits().reaches_machine;
+        let ended = self.write_report(trial, judged, replay);
+        self.cases.push(self.case(job, &ended, started.elapsed()));
+
+        let gaps = &ended.outcome.gaps;
+        if !gaps.is_empty() {
+            self.gaps.push(gaps.clone());
+        }
+        let has_own_gap = gaps.iter().any(|gap| gap.is_of_run() && !self.so_far.printed_gaps.contains(gap));
+        self.so_far.printed_gaps.extend(gaps.clone());
+        if self.is_quiet() && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
+            self.so_far.has_printed_notes =
+                self.so_far.has_printed_notes || self.show_notes(&ended.outcome)?;
+            self.show(&ended.outcome.seeds.iter().collect())?;
+            return check_signal().map(|()| 0);
+        }
+
+        if self.is_quiet() && seed != job.plan.settings.seed {
+            self.show(&self.heading(job, seed, 1))?;
+        }
+        self.conclude(job, ended)
+    }
+
+    fn write_report(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
+        let (number, seed) = (trial.number(), trial.plan.settings.seed);
+        let Trial { job, plan, folder, command, .. } = trial;
+        let Judged { world, mut results, mut ending, recorded } = judged;
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {
@@ -202,9 +268,9 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
             // A later test can still show an effect, so only the last one gets these gaps.
-            self.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
+            self.so_far.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
             if number == job.count {
-                outcome.gaps.extend(mem::take(&mut self.unobserved));
+                outcome.gaps.extend(mem::take(&mut self.so_far.unobserved));
             }
             outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
@@ -217,7 +283,7 @@ impl<'a> Runner<'a> {
             outcome.gaps = Gaps::default();
         }
 
-        let recorded = recorded.and(report::origin::record(&world, &outcome, Some(plan), &folder));
+        let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
         let written = recorded.and(report.write_in_store(&folder, &outcome));
         if written.is_ok() {
             self.store.publish(&folder);
@@ -225,7 +291,7 @@ impl<'a> Runner<'a> {
         }
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
-        Ok(Ended { outcome, folder, written, has_crashed })
+        Ended { outcome, folder, written, has_crashed }
     }
 
     /// Prints a test, and returns its exit status.
@@ -382,39 +448,4 @@ impl<'a> Runner<'a> {
         }
         self.show(&Text::from_line(line))
     }
-}
-
-/// Runs the nodes of a test. Shows the progress of processes. `command` repeats the test.
-fn run_nodes(
-    subject: &Subject<'_>,
-    world: &mut World,
-    folder: &Path,
-    command: &str,
-    progress: &mut Progress,
-) -> io::Result<Ending> {
-    let [data, logs] = ["data", "node-logs"].map(|name| folder.join(name));
-    let run = |world: &mut World, progress: &mut Progress| {
-        subject.run(world, &data, &logs, None, |world, now| progress.update(world, now))
-    };
-
-    let ending = match subject.driver() {
-        Driver::Simulated => {
-            let give_up =
-                || Some(format!("while a handler of a node does not return; repeat with: {command}"));
-            with_deadline(true, HANDLER_TIME_MAX, give_up, || {
-                subject.run(world, &data, &logs, None, |_, _| {})
-            })
-        }
-        Driver::Traced => {
-            world.event_log().is_exact = true;
-            progress.with_lines(|progress| run(world, progress))
-        }
-        Driver::RealTime => run(world, progress),
-    };
-    for hint in subject.take_speed_hints() {
-        progress.print_note(&hint);
-    }
-    #[cfg(target_os = "linux")]
-    crate::workbench::driver::sparse::make_sparse(&data);
-    ending
 }

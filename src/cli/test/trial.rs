@@ -1,0 +1,129 @@
+//! Runs the nodes of one test, and judges it. This step can run beside other tests, because it prints no result.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use super::progress::Progress;
+use crate::cli::interrupt::{HANDLER_TIME_MAX, with_deadline};
+use crate::cli::job::test::Job;
+use crate::cli::print::terminal::invalid;
+use crate::workbench::checker::Verdict;
+use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::processes::Ending;
+use crate::workbench::report;
+use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::{Results, certain};
+use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
+
+/// Time after a signal in which the check of a test has to end.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// A test with the folder of its report.
+pub(super) struct Trial<'a> {
+    pub(super) job: &'a Job<'a>,
+    pub(super) subject: &'a Subject<'a>,
+    pub(super) plan: Plan,
+    pub(super) folder: PathBuf,
+    /// The command that repeats the test.
+    pub(super) command: String,
+    pub(super) started: Instant,
+}
+
+/// A test that has its verdict, but no report yet.
+pub(super) struct Judged {
+    pub(super) world: World,
+    pub(super) results: Results,
+    pub(super) ending: Ending,
+    /// Whether its recordings are complete.
+    pub(super) recorded: io::Result<()>,
+}
+
+impl Trial<'_> {
+    /// The number of the test in its job, from 1.
+    pub(super) fn number(&self) -> u64 {
+        self.plan.settings.seed.wrapping_sub(self.job.plan.settings.seed).min(self.job.count - 1) + 1
+    }
+
+    /// Processes end as soon as the test `is_needless`.
+    pub(super) fn run(
+        &self,
+        progress: impl Fn() -> Progress,
+        is_needless: &AtomicBool,
+    ) -> io::Result<Judged> {
+        let judged = self.run_once(self.job.can_end_early(), progress(), is_needless)?;
+        let Judged { world, results, ending, .. } = &judged;
+        let is_confirmed = || {
+            results.verdict == Verdict::Invalid && (results.failure.is_some() || certain::has_failed(world))
+        };
+        if !world.is_shortened() || ending.cut_short.is_some() || is_confirmed() {
+            return Ok(judged);
+        }
+
+        // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
+        fs::remove_dir_all(&self.folder)
+            .and_then(|()| fs::create_dir_all(self.logs()))
+            .map_err(with_path(&self.folder))?;
+        self.run_once(false, progress(), is_needless)
+    }
+
+    fn logs(&self) -> PathBuf {
+        self.folder.join("node-logs")
+    }
+
+    fn run_once(
+        &self,
+        can_end_early: bool,
+        mut progress: Progress,
+        is_needless: &AtomicBool,
+    ) -> io::Result<Judged> {
+        let mut world = World::of_plan(self.plan.clone()).map_err(|error| invalid(error.to_string()))?;
+        if can_end_early {
+            world.end_early_if(certain::has_failed);
+        }
+        let ending = self.run_nodes(&mut world, &mut progress, is_needless)?;
+
+        // The recordings are written first, so that they exist if a signal interrupts a long check.
+        let recorded = report::write_recordings(&world, &self.folder);
+        let give_up = || Some(format!("before the verdict: the recordings are in {}", self.folder.display()));
+        let check = || progress.check(&world, || Results::of_plan(&world, &self.plan));
+        let results = with_deadline(self.subject.driver().is_virtual(), CHECK_TIME_MAX, give_up, check);
+        Ok(Judged { world, results, ending, recorded })
+    }
+
+    fn run_nodes(
+        &self,
+        world: &mut World,
+        progress: &mut Progress,
+        is_needless: &AtomicBool,
+    ) -> io::Result<Ending> {
+        let Self { subject, command, .. } = self;
+        let (data, logs) = (self.folder.join("data"), self.logs());
+        let run = |world: &mut World, progress: &mut Progress| {
+            subject.run(world, &data, &logs, None, |world, now| {
+                progress.update(world, now);
+                if is_needless.load(Ordering::Relaxed) {
+                    world.abandon();
+                }
+            })
+        };
+
+        let ending = match subject.driver() {
+            Driver::Simulated => {
+                let give_up =
+                    || Some(format!("while a handler of a node does not return; repeat with: {command}"));
+                with_deadline(true, HANDLER_TIME_MAX, give_up, || run(world, progress))
+            }
+            Driver::Traced => {
+                world.event_log().is_exact = true;
+                progress.with_lines(|progress| run(world, progress))
+            }
+            Driver::RealTime => run(world, progress),
+        };
+        #[cfg(target_os = "linux")]
+        crate::workbench::driver::sparse::make_sparse(&data);
+        ending
+    }
+}
