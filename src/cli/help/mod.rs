@@ -22,7 +22,7 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(in crate::cli) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, project or verdicts; or a finding, such as lost or G1b
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, project or verdicts; or a finding, such as lost or G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
@@ -40,7 +40,16 @@ const SERVICES: Topic = Topic {
     text: include_str!("services.txt"),
 };
 
-const TOPICS: [Topic; 5] = [
+const AGREE: Topic = Topic {
+    name: "agree",
+    about: "Assertions in a node: agree!, always! and sometimes!",
+    text: include_str!("agree.txt"),
+};
+
+/// Further names of [`AGREE`].
+const ASSERTIONS: [&str; 5] = ["agree!", "always", "always!", "sometimes", "sometimes!"];
+
+const TOPICS: [Topic; 6] = [
     SERVICES,
     Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") },
     Topic {
@@ -48,6 +57,7 @@ const TOPICS: [Topic; 5] = [
         about: "The folder for state that survives a kill",
         text: include_str!("data.txt"),
     },
+    AGREE,
     Topic {
         name: "project",
         about: "messenger.toml: your node, its build, and defaults for flags",
@@ -73,7 +83,11 @@ pub(in crate::cli) fn with_topics(command: Command, all: &[&'static dyn Workload
             topics.push(name.to_owned());
         }
     }
-    let findings = catalog::names().into_iter().filter(|name| !topics.contains(name)).collect();
+    let findings = catalog::names()
+        .into_iter()
+        .chain(ASSERTIONS.map(str::to_owned))
+        .filter(|name| !topics.contains(name))
+        .collect();
     let parser = TopicParser { topics, findings };
 
     command.mut_subcommand("help", |help| {
@@ -156,6 +170,9 @@ fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload])
     }
     if Service::ALL.map(Service::name).contains(&topic) {
         return Some(SERVICES.text.to_owned());
+    }
+    if ASSERTIONS.contains(&topic) {
+        return Some(AGREE.text.to_owned());
     }
     TOPICS.iter().find(|known| known.name == topic).map(|known| known.text.to_owned())
 }

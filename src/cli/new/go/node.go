@@ -1,6 +1,7 @@
 // Messages, calls, timers and services. Your code is in main.go.
 //
 // Handlers and timers run one at a time, with the node's mutex: others run only during a call or a sleep.
+// Any goroutine can send and call. One that `go` starts lacks that mutex, so its data needs a lock of your own.
 
 package main
 
@@ -14,6 +15,7 @@ import (
 	"math/rand"
 	"os"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -86,12 +88,14 @@ type Node struct {
 	ids   []string // all nodes
 	peers []string // all other nodes
 
-	mutex       sync.Mutex
+	mutex  sync.Mutex // held by the running handler or timer
+	handle func(kind string, request *Message) error
+
+	tables      sync.Mutex // guards the next fields, and the change of id
 	nextReplyID int
 	nextCallID  int
 	calls       map[int]chan Body // by msg_id
 	reported    map[string]string // the last value of each key of the state, as JSON
-	handle      func(kind string, request *Message) error
 }
 
 var random = rand.New(rand.NewSource(time.Now().UnixNano()))
@@ -101,11 +105,15 @@ var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Bod
 
 // send sends a message that gets no response.
 func (n *Node) send(dest string, body Body) {
+	n.tables.Lock()
+	defer n.tables.Unlock()
 	fmt.Printf("%s\n", encode(Message{Src: n.id, Dest: dest, Body: body}))
 }
 
 // reply sends the response, if the request has a msg_id.
 func (n *Node) reply(request *Message, body Body) {
+	n.tables.Lock()
+	defer n.tables.Unlock()
 	if msgID, ok := request.Body["msg_id"]; ok {
 		body = body.with("in_reply_to", msgID).with("msg_id", n.nextReplyID)
 		fmt.Printf("%s\n", encode(Message{Src: request.Dest, Dest: request.Src, Body: body}))
@@ -116,14 +124,18 @@ func (n *Node) reply(request *Message, body Body) {
 
 // call sends a request and returns the body of its response, or an *Error, with code 0 after the timeout.
 func (n *Node) call(dest string, body Body, timeout time.Duration) (Body, error) {
+	n.tables.Lock()
 	msgID, responses := n.nextCallID, make(chan Body, 1)
 	n.nextCallID++
 	n.calls[msgID] = responses
-	defer delete(n.calls, msgID)
+	n.tables.Unlock()
+	defer n.endCall(msgID)
 	n.send(dest, body.with("msg_id", msgID))
 
-	n.mutex.Unlock()
-	defer n.mutex.Lock()
+	if holdsMutex() {
+		n.mutex.Unlock()
+		defer n.mutex.Lock()
+	}
 	select {
 	case <-time.After(timeout):
 		return nil, &Error{0, fmt.Sprintf("no response from %s within %v", dest, timeout)}
@@ -137,14 +149,43 @@ func (n *Node) call(dest string, body Body, timeout time.Duration) (Body, error)
 	}
 }
 
+// endCall returns the channel of a pending call, or nil: a response can arrive late, or twice.
+func (n *Node) endCall(msgID int) chan Body {
+	n.tables.Lock()
+	defer n.tables.Unlock()
+	responses := n.calls[msgID]
+	delete(n.calls, msgID)
+	return responses
+}
+
 func (n *Node) sleep(duration time.Duration) {
-	n.mutex.Unlock()
-	defer n.mutex.Lock()
+	if holdsMutex() {
+		n.mutex.Unlock()
+		defer n.mutex.Lock()
+	}
 	time.Sleep(duration)
+}
+
+// holdsMutex reports whether this goroutine is a handler or a timer. Go has no ids of goroutines, but only these run in attempt.
+func holdsMutex() bool {
+	var callers [32]uintptr
+	for skipped := 0; ; skipped += len(callers) {
+		count := runtime.Callers(skipped, callers[:])
+		for _, caller := range callers[:count] {
+			if runtime.FuncForPC(caller-1).Entry() == reflect.ValueOf(attempt).Pointer() {
+				return true
+			}
+		}
+		if count < len(callers) {
+			return false
+		}
+	}
 }
 
 // state reports the changed values to the test: node.state("role", "leader", "term", 3). See `messenger logs --at`.
 func (n *Node) state(keysAndValues ...any) {
+	n.tables.Lock()
+	defer n.tables.Unlock()
 	changed := ""
 	for i := 0; i+1 < len(keysAndValues); i += 2 {
 		value, err := json.Marshal(keysAndValues[i+1])
@@ -161,7 +202,12 @@ func (n *Node) state(keysAndValues ...any) {
 	}
 }
 
-// spawn runs the function in the background. Use it in place of `go`, which does not take the mutex.
+// agree fails the test if any node reports another value for the key. See `messenger help agree`.
+func (n *Node) agree(key string, value any) {
+	fmt.Fprintf(os.Stderr, "agree! %s: %s\n", key, encode(value))
+}
+
+// spawn runs the function in the background. Unlike `go`, it takes the mutex.
 func (n *Node) spawn(task func() error) {
 	go func() {
 		n.mutex.Lock()
@@ -183,6 +229,8 @@ func (n *Node) every(interval time.Duration, task func() error) {
 }
 
 // attempt runs the function. It logs its error or panic, and returns it as an *Error.
+//
+//go:noinline
 func attempt(task func() error) (failure *Error) {
 	defer func() {
 		if bug := recover(); bug != nil {
@@ -205,39 +253,54 @@ func (n *Node) run(handle func(kind string, request *Message) error) {
 	n.handle = handle
 	log.SetFlags(0)
 	stdin := bufio.NewReader(os.Stdin)
+	// Handlers start in the order of the lines. This loop never waits for one, because a handler can wait for a response.
+	started := make(chan struct{})
+	close(started)
 	for {
 		line, _ := stdin.ReadBytes('\n')
-		n.mutex.Lock() // here, not in the goroutine: handlers start in the order of the lines
 		if len(line) == 0 {
+			<-started
+			n.mutex.Lock()
 			return
 		}
-		go func() {
-			defer n.mutex.Unlock()
-			n.receive(line)
-		}()
+		if request := n.receive(line); request != nil {
+			previous, own := started, make(chan struct{})
+			started = own
+			go func() {
+				<-previous
+				n.mutex.Lock()
+				defer n.mutex.Unlock()
+				close(own)
+				n.serve(request)
+			}()
+		}
 	}
 }
 
-func (n *Node) receive(line []byte) {
+// receive passes a response to its call, or returns a request.
+func (n *Node) receive(line []byte) *Message {
 	var message Message
 	if err := decode(line, &message); err != nil || message.Body == nil {
 		log.Printf("not a message: %s", line)
-		return
-	}
-	if n.id != "" && n.id != message.Dest {
-		return
+		return nil
 	}
 	var msgID int
-	if message.Body.get("in_reply_to", &msgID) == nil {
-		if responses, ok := n.calls[msgID]; ok { // a response can arrive late, or twice
-			delete(n.calls, msgID)
-			responses <- message.Body
-		}
+	if message.Body.get("in_reply_to", &msgID) != nil {
+		return &message
+	}
+	if responses := n.endCall(msgID); responses != nil {
+		responses <- message.Body
+	}
+	return nil
+}
+
+func (n *Node) serve(request *Message) {
+	if n.id != "" && n.id != request.Dest {
 		return
 	}
-	failure := attempt(func() error { return n.dispatch(&message) })
-	if failure != nil && !message.hasResponse {
-		n.reply(&message, Body{"type": "error", "code": failure.Code, "text": failure.Text})
+	failure := attempt(func() error { return n.dispatch(request) })
+	if failure != nil && !request.hasResponse {
+		n.reply(request, Body{"type": "error", "code": failure.Code, "text": failure.Text})
 	}
 }
 
@@ -260,7 +323,9 @@ func (n *Node) init(request *Message) error {
 	if n.id != "" && (n.id != id || !reflect.DeepEqual(n.ids, ids)) {
 		return &Error{22, "this node is " + n.id + " already"}
 	}
+	n.tables.Lock()
 	n.id, n.ids, n.peers = id, ids, nil
+	n.tables.Unlock()
 	for _, other := range ids {
 		if other != id {
 			n.peers = append(n.peers, other)

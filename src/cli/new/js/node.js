@@ -31,7 +31,21 @@ const node = {
     if (changed.length) console.error("state!", changed.map((field) => field.join("=")).join(" "));
     for (const [key, text] of changed) node.reported.set(key, text);
   },
+
+  // Fails the test if any node reports another value for the key. See `messenger help agree`.
+  agree(key, value) {
+    console.error(`agree! ${key}: ${canonical(value)}`);
+  },
 };
+
+// Returns the same text for equal values, in any order of their objects, Maps and Sets.
+function canonical(value) {
+  if (Array.isArray(value)) return `[${value.map(canonical)}]`;
+  if (value instanceof Set) return `[${[...value].map(canonical).sort()}]`;
+  if (!(value instanceof Object) || value.toJSON) return asJson(value);
+  const fields = (value instanceof Map ? [...value] : Object.entries(value)).filter(([, item]) => item !== undefined);
+  return `{${fields.map(([key, item]) => `${asJson(key)}:${canonical(item)}`).sort()}}`;
+}
 
 // Returns a Set as a JSON list, a Map as an object, and a value that JSON lacks as text.
 function asJson(value) {

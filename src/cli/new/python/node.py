@@ -29,6 +29,16 @@ def as_json(value):
         return json.dumps(repr(value))
 
 
+def canonical(value):
+    """Returns the same text for equal values, in any order of their dicts and sets."""
+    if isinstance(value, dict):
+        return "{" + ", ".join(sorted(f"{canonical(str(key))}: {canonical(item)}" for key, item in value.items())) + "}"
+    if isinstance(value, (list, tuple, set, frozenset)):
+        items = map(canonical, value)
+        return "[" + ", ".join(items if isinstance(value, (list, tuple)) else sorted(items)) + "]"
+    return canonical(vars(value)) if type(value).__repr__ is object.__repr__ else as_json(value)
+
+
 class Error(Exception):
     """An error of the protocol (`messenger help errors`). If a handler raises it, it is the response."""
 
@@ -90,6 +100,10 @@ class Node:
         if changed := [f"{key}={text}" for key, text in texts.items() if self.reported.get(key) != text]:
             log("state! " + " ".join(changed))
         self.reported.update(texts)
+
+    def agree(self, key, value):
+        """Fails the test if any node reports another value for the key. See `messenger help agree`."""
+        log(f"agree! {key}: {canonical(value)}")
 
     def spawn(self, function, *args):
         """Runs a `def` or an `async def` in the background."""

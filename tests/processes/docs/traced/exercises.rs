@@ -119,5 +119,5 @@ fn transactions() {
 #[test]
 #[ignore = "slow"]
 fn raft() {
-    check_page("raft", 2);
+    check_page("raft", 3);
 }
