@@ -241,6 +241,8 @@ pub mod internals {
     pub use crate::timer::{TimerKey, Wheel};
     pub use crate::wire::envelope::{Envelope, UncheckedEnvelope};
     pub use crate::wire::template::Templates;
+    #[cfg(feature = "workbench")]
+    pub use crate::workbench::events::calls::messages_of_operations;
 }
 
 /// Runs a node on stdin and stdout until stdin ends, stdout is closed, or a signal arrives.

@@ -21,6 +21,8 @@ mod records;
 mod released;
 mod retries;
 mod rpc;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod shown_calls;
 mod slow_disk;
 mod state;
 mod tasks;

@@ -3,6 +3,7 @@
 mod addresses;
 mod daily_work;
 mod defaults;
+mod evidence;
 mod failures;
 mod fairness;
 mod first_mistakes;
