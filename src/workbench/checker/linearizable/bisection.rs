@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::operation::{Action, RegisterOperation};
-use super::search::Misfit;
+use super::register::Misfit;
 use super::witness;
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};

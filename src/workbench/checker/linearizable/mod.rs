@@ -8,6 +8,7 @@ mod bisection;
 pub(crate) mod mutex;
 mod operation;
 pub(crate) mod refusal;
+mod register;
 mod ring;
 mod search;
 pub(crate) mod strings;
@@ -18,7 +19,8 @@ use std::sync::Arc;
 
 use self::operation::value_text;
 pub use self::operation::{Action, RegisterOperation};
-use self::search::{Misfit, Search, SearchEnd};
+use self::register::{Misfit, SearchEnd};
+use self::search::Search;
 use super::{Completion, Findings, Verdict, unchecked};
 use crate::workbench::history::Names;
 

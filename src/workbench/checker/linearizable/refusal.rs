@@ -4,7 +4,8 @@
 
 use super::by_key;
 use super::operation::{Action, RegisterOperation};
-use super::search::{Search, SearchEnd};
+use super::register::SearchEnd;
+use super::search::Search;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Names;
 
