@@ -1,29 +1,34 @@
 //! `messenger new`: creates a folder with a small node.
 
+mod sources;
+mod workload;
+
 use std::env;
 use std::fmt::Write as _;
 use std::fs;
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use self::sources::{Language, write};
 use crate::cli::job::project::PROJECT_FILE;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print};
-use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct NewArgs {
     /// Folder to create; the node gets the name of the folder
-    #[arg(value_name = "FOLDER")]
-    folder: PathBuf,
-    /// Language of the node
-    #[arg(long, value_enum, default_value_t)]
-    lang: Language,
+    #[arg(value_name = "FOLDER", required_unless_present = "workload")]
+    folder: Option<PathBuf>,
+    /// Language of the node [default: rust]
+    #[arg(long, value_enum)]
+    lang: Option<Language>,
+    /// Add a workload program, with which you test your own requests; also to the project in the current folder
+    #[arg(long)]
+    workload: bool,
     /// For Rust: folder of messenger's sources [default: the sources of this program]
     #[arg(long, value_name = "FOLDER")]
     path: Option<PathBuf>,
@@ -32,18 +37,9 @@ pub(super) struct NewArgs {
 const EXAMPLES: &str = "Examples:
   messenger new my-node
   messenger new my-node --lang python
+  messenger new --workload
 
 The folder has a node for echo and broadcast, a messenger.toml, and a README.md with the commands that test it.";
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Language {
-    #[default]
-    Rust,
-    Python,
-    Go,
-    #[value(alias = "javascript")]
-    Js,
-}
 
 /// The files whose text depends on the folder. Source code is copied as it is, because it has braces of its own.
 const MANIFESTS: [&str; 2] = ["Cargo.toml", "go.mod"];
@@ -145,9 +141,20 @@ impl Language {
 
 /// Creates the folder, and prints the next commands.
 pub(super) fn run(args: &NewArgs) -> io::Result<()> {
-    let NewArgs { folder, lang, path } = args;
-    let name = program_name(folder, *lang)?;
-    let source = dependency_source(path.as_deref(), *lang)?;
+    let folder = args.folder.as_deref().unwrap_or(Path::new("."));
+    let is_existing = args.workload && (args.folder.is_none() || folder.join(PROJECT_FILE).exists());
+    if !is_existing {
+        create_node(folder, args.lang.unwrap_or_default(), args.path.as_deref())?;
+    }
+    if args.workload {
+        workload::add(folder, args.lang)?;
+    }
+    Ok(())
+}
+
+fn create_node(folder: &Path, lang: Language, path: Option<&Path>) -> io::Result<()> {
+    let name = program_name(folder, lang)?;
+    let source = dependency_source(path, lang)?;
     let has_files = fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
     if has_files || folder.is_file() {
         return Err(invalid(format!(
@@ -156,7 +163,7 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
         )));
     }
 
-    if *lang == Language::Go && is_gopath(folder) {
+    if lang == Language::Go && is_gopath(folder) {
         return Err(invalid(format!("{} is the GOPATH, where Go builds no module", folder.display())));
     }
 
@@ -299,16 +306,4 @@ fn dependency_source(given: Option<&Path>, lang: Language) -> io::Result<String>
 
     // In usual paths, Rust's debug format escapes the same characters as TOML.
     Ok(format!("path = {:?}", sources.canonicalize()?.to_string_lossy()))
-}
-
-/// Writes a file, and makes it executable if it is a script.
-fn write(path: &Path, text: &str) -> io::Result<()> {
-    if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent).map_err(with_path(path))?;
-    }
-    fs::write(path, text).map_err(with_path(path))?;
-    if text.starts_with("#!") {
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(with_path(path))?;
-    }
-    Ok(())
 }

@@ -9,8 +9,10 @@ use super::interrupt::end_as_other_processes;
 use super::job::command_line::CommandLine;
 use super::job::search_args::ExploreArgs;
 use super::job::test_args::TestArgs;
+use super::print::terminal::{NO_VERDICT, print_error, print_evidence};
 use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
+use crate::workbench::program;
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
@@ -38,6 +40,15 @@ pub(super) enum WorkbenchCommand {
 impl WorkbenchCommand {
     pub(super) fn run(self, line: &CommandLine<'_>) -> io::Result<ExitCode> {
         end_as_other_processes();
+        let result = self.dispatch(line);
+        program::stop();
+        let Some(mistake) = program::MISTAKE.get() else { return result };
+        print_error(&mistake.problem);
+        print_evidence(&mistake.evidence);
+        Ok(NO_VERDICT.into())
+    }
+
+    fn dispatch(self, line: &CommandLine<'_>) -> io::Result<ExitCode> {
         match self {
             Self::Test(args) => test::run(&args, line),
             Self::Explore(args) => explore::run(args, line),

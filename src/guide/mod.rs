@@ -22,6 +22,7 @@
 //! | [`ci`] | test a node on each commit |
 //! | [`grade`] | grade programs with a suite of tests |
 //! | [`batches`] | divide a long search among machines |
+//! | [`own_workload`] | test a lock service or any other requests, with a workload program in any language |
 //! | [`servers`] | test Redis, etcd or another unmodified server |
 //! | [`disk`] | inject power losses and disk errors |
 //! | [`check`] | check a history that Jepsen, Maelstrom or Porcupine recorded |
@@ -74,6 +75,7 @@ pages! {
     ci: "ci.md",
     grade: "grade.md",
     batches: "batches.md",
+    own_workload: "own-workload.md",
     servers: "servers.md",
     disk: "disk.md",
     check: "check.md",

@@ -44,6 +44,8 @@ pub mod history;
 pub mod history_file;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod interrupt;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod program;
 pub(crate) mod relay;
 #[doc(hidden)]
 pub mod report;

@@ -29,7 +29,7 @@ const LAYERS: [&str; 20] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 20] = [
+const WORKBENCH: [&str; 21] = [
     "text",
     "history",
     "checker",
@@ -45,6 +45,7 @@ const WORKBENCH: [&str; 20] = [
     "events",
     "tracer",
     "driver",
+    "program",
     "report",
     "explore",
     "test_cluster",

@@ -10,6 +10,7 @@ use crate::workbench::explore::search::{
     FailureGroup, Findings, LONG_RECOVERY, References, SlowSeeds, Sometimes, UnknownGroup, UnknownSeeds,
 };
 use crate::workbench::grade::Task;
+use crate::workbench::program::describe_steps;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
@@ -81,6 +82,11 @@ pub(super) fn without_clients(findings: &Findings) -> Option<String> {
 pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     let label = task.map(|task| format!("task {}: ", task.name)).unwrap_or_default();
     findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
+}
+
+/// Counts the responses that a workload program has checked.
+pub(super) fn steps(findings: &Findings) -> Option<String> {
+    describe_steps(&findings.steps).map(|steps| format!("  {steps}"))
 }
 
 /// Describes what a search could not check: effects that most seeds have not shown, and refusals beyond the limit.

@@ -209,6 +209,7 @@ impl Merged {
         lines.extend(lines::outside_peers(&self.findings));
         lines.extend(lines::crossing(&self.findings));
         lines.extend(lines::without_clients(&self.findings));
+        lines.extend(lines::steps(&self.findings));
         lines.extend(lines::unchecked(&self.findings).map(|note| format!("  {note}")));
         lines.extend(lines::unknown(unknown));
 

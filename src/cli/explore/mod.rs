@@ -37,9 +37,9 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
     Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Seeds, search,
 };
-use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::world::origin::Extent;
+use crate::workbench::{interrupt, program};
 
 const CUT_PLAN: &str =
     "no seed failed, but that shows nothing: --plan has only the first part of a test that ended early";
@@ -97,6 +97,8 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         }
         Ok(conclusion)
     });
+    let conclusion =
+        if interrupt::signal().is_some() { conclusion } else { program::check().and(conclusion) };
     // A failure is certain, also if a signal has ended the search.
     let failure =
         Some(junit_outcome(&conclusion)).filter(|outcome| matches!(outcome, CaseOutcome::Failed(_)));
@@ -135,7 +137,8 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     let Output { args, program, store, .. } = *output;
     // With `--plan`, the search is about that plan only.
     let folder = args.regressions.as_deref().filter(|_| args.job.plan.is_none());
-    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, output.line))?;
+    let saved = folder
+        .map_or(Ok(Vec::new()), |folder| regressions::read(folder, seeds.swarm.workload, output.line))?;
     findings.gaps.extend(output.line.gaps(&output.line.flags));
     if program.driver().has_processes() {
         store.create()?;
@@ -220,6 +223,7 @@ fn search_and_print(
     if !is_brief || seeds.operations.is_none() {
         text.extend(lines::without_clients(findings));
     }
+    text.extend(lines::steps(findings));
     text.extend(lines::unchecked(findings).map(|note| format!("  {note}")));
     if findings.seeds > 0 {
         let mut coverage = Coverage::new(&seeds.swarm.fixed, findings);

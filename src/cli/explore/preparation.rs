@@ -57,8 +57,11 @@ fn measure(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::R
     let swarm = &seeds.swarm;
     let Drawn { time_limit, pace, .. } = swarm.drawn;
     let draws_times = time_limit || (pace && !swarm.fixed.faults.is_empty());
-    // The writes of a user's workload are unknown.
-    let has_leader = workload::by_name(swarm.workload.name()).is_some_and(Workload::may_need_a_leader);
+    let is_program = workload::is_program(swarm.workload);
+    let request = if is_program { "request" } else { "write" };
+    // The writes of a user's workload in Rust are unknown.
+    let has_leader =
+        is_program || workload::by_name(swarm.workload.name()).is_some_and(Workload::may_need_a_leader);
     if !(draws_times && has_leader && runner.driver().is_virtual()) {
         return Ok(None);
     }
@@ -66,7 +69,7 @@ fn measure(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::R
     let waits = Waits::measure(runner, swarm)?;
     if let Some((node, waited)) = waits.irreplaceable {
         let note = format!(
-            "no failover: with the busiest node n{node} cut off, the others served no write for {} s",
+            "no failover: with the busiest node n{node} cut off, the others served no {request} for {} s",
             waited.as_secs_f64()
         );
         output.progress.suspend(|| print_line(output.args, &note))?;
@@ -76,7 +79,7 @@ fn measure(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::R
     let failover = waits.failover.map(|wait| format!(", and {:.1} s after a partition", wait.as_secs_f64()));
     Ok((scale != TimeScale::default()).then(|| {
         format!(
-            "time scale {}: the nodes served a write {:.1} s after init{}; drawn times are longer by this factor \
+            "time scale {}: the nodes served a {request} {:.1} s after init{}; drawn times are longer by this factor \
              (--time-scale sets it)",
             scale.0,
             waits.start.as_secs_f64(),

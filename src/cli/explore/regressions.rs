@@ -22,7 +22,7 @@ use crate::workbench::explore::search::{
 use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::workload;
+use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
 
@@ -41,11 +41,15 @@ const FINDING_MAX: usize = 24;
 pub(super) type Saved = Vec<(PathBuf, Plan)>;
 
 /// Reads all plans of a folder, which need not exist.
-pub(super) fn read(folder: &Path, line: &CommandLine<'_>) -> io::Result<Saved> {
+pub(super) fn read(
+    folder: &Path,
+    searched: &'static dyn Workload,
+    line: &CommandLine<'_>,
+) -> io::Result<Saved> {
     let files = if folder.exists() { plan_files(folder).map_err(with_flag(FLAG))? } else { Vec::new() };
     plan_folder::note_skipped(FLAG, folder, &plan_folder::unused(folder, &files), line);
     // A plan of another program's workload is skipped, and no error.
-    let workloads = [line.own.workloads, &workload::ALL].concat();
+    let workloads = [line.own.workloads, &workload::ALL, &[searched]].concat();
     files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()
 }
 
@@ -170,6 +174,8 @@ pub(super) fn save(
         None
     });
     progress.finish_and_clear();
+    // The failure can be a mistake of the workload program.
+    crate::workbench::program::check().ok()?;
     if let Err(error) = runner.check_stopped() {
         print_error(&format_args!("cannot try further seeds: {error}"));
     }

@@ -6,8 +6,9 @@ use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::Run;
 use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::program;
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::Workload;
+use crate::workbench::workload::{Workload, is_program};
 use crate::workbench::world::plan::Plan;
 
 /// Maximum steps of a small test.
@@ -71,6 +72,9 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
 /// Formats an operation as `n1: read => ok [5]`.
 fn describe(invocation: &Invocation, workload: &dyn Workload) -> String {
     let Invocation { node, operation, outcome, is_final, .. } = invocation;
+    if is_program(workload) {
+        return format!("n{node}: {}", program::describe(invocation));
+    }
     let result = match outcome {
         Outcome::Ok(value) if *value == operation.value && !workload.is_idempotent(operation.f) => {
             "ok".to_owned()

@@ -18,6 +18,7 @@ use crate::cli::job::program::INTERPRETERS;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
+use crate::workbench::program::{MISTAKE, MISTAKE_START, Mistake};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::verdict::gap::{Gap, Gaps};
@@ -258,8 +259,25 @@ impl Attempt<'_> {
         command.args(["test", "--no-project", "--json"]).args(flags.with("--store", store).words());
 
         let output = self.grader.stop.run(&mut command, timeout)?;
+        if output.stdout.is_empty() {
+            adopt_mistake(&output);
+        }
         serde_json::from_slice(&output.stdout)
             .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))
+    }
+}
+
+/// Makes the mistake of a test's workload program the error of the whole grade. The other tasks still run.
+fn adopt_mistake(output: &Output) {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let mut lines = stderr.lines();
+    let problem =
+        lines.find_map(|line| Some(line.split_once(": ")?.1).filter(|text| text.starts_with(MISTAKE_START)));
+    if let Some(problem) = problem {
+        MISTAKE.get_or_init(|| Mistake {
+            problem: problem.to_owned(),
+            evidence: lines.map(|line| line.trim_start().to_owned()).collect(),
+        });
     }
 }
 

@@ -47,6 +47,9 @@ impl Test {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
         }
         let mut flags = own.clone();
+        if let Some(program) = own.workload_program() {
+            flags = flags.with("-w", path::absolute(args.suite.with_file_name("").join(program))?);
+        }
         // The test of a submission runs in its folder, so the suite's files need absolute paths.
         for name in ["--plan", "--nodes-file"] {
             if let Some(file) = own.value(name).filter(|_| args.submissions.is_some()) {
@@ -117,6 +120,7 @@ fn flags_and_slips(task: &Task, line: &CommandLine<'_>) -> io::Result<(Flags, Ve
     let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
     let (TestArgs { job, .. }, flags) = line.parse(&words)?;
     slips::check_second_plan(&flags)?;
+    slips::check_workload_of_plan(&flags)?;
     let slips = slips::find(&job, &flags, &words);
 
     Ok((flags, slips))

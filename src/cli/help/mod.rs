@@ -22,7 +22,7 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(in crate::cli) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, project or verdicts; or a finding, such as lost or G1b
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project or verdicts; or a finding, such as lost or G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
@@ -49,7 +49,7 @@ const AGREE: Topic = Topic {
 /// Further names of [`AGREE`].
 const ASSERTIONS: [&str; 5] = ["agree!", "always", "always!", "sometimes", "sometimes!"];
 
-const TOPICS: [Topic; 6] = [
+const TOPICS: [Topic; 7] = [
     SERVICES,
     Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") },
     Topic {
@@ -58,6 +58,11 @@ const TOPICS: [Topic; 6] = [
         text: include_str!("data.txt"),
     },
     AGREE,
+    Topic {
+        name: "workload",
+        about: "A program with your own requests, and your rules for their responses",
+        text: include_str!("../../../docs/own-workload.md"),
+    },
     Topic {
         name: "project",
         about: "messenger.toml: your node, its build, and defaults for flags",

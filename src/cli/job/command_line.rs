@@ -12,7 +12,7 @@ use clap::{Args, Command, FromArgMatches};
 
 use super::flags::{Flags, one_line, values_of};
 use super::nodes::is_own_node;
-use super::options::{self, NO_PROJECT};
+use super::options::{self, NO_PROJECT, NameOrPath};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
 use super::result_files;
@@ -151,8 +151,8 @@ impl<'a> CommandLine<'a> {
         words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> io::Result<(A, Flags)> {
         let command = A::augment_args(Command::new("test")).no_binary_name(true).disable_help_flag(true);
-        let command =
-            command.mut_arg("workload", |arg| arg.value_parser(options::workloads(self.own.workloads)));
+        let command = command
+            .mut_arg("workload", |arg| arg.value_parser(NameOrPath(options::workloads(self.own.workloads))));
         let parse = || {
             let matches = command.clone().try_get_matches_from(words)?;
             Ok((A::from_arg_matches(&matches)?, Flags::of(&command, &matches)))

@@ -1,11 +1,13 @@
 //! The flags of a subcommand as a list. The project file, a task and the user each add theirs, and a job prints them.
 
 use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::print::shell::quoted;
+use crate::workbench::program;
 
 /// The name of the arguments for the nodes.
 pub(in crate::cli) const NODE_ARGS: &str = "--";
@@ -97,6 +99,11 @@ impl Flags {
     /// Returns the last value of a flag.
     pub(in crate::cli) fn value(&self, name: &str) -> Option<&OsStr> {
         self.0.iter().rfind(|flag| flag.name == name)?.value.as_deref()
+    }
+
+    /// Returns the value of `-w`, if it is the path of a program.
+    pub(in crate::cli) fn workload_program(&self) -> Option<&Path> {
+        self.value("-w").map(Path::new).filter(|value| program::is_path(value))
     }
 
     pub(in crate::cli) fn filter(&self, is_wanted: impl Fn(&Flag) -> bool) -> Self {

@@ -12,6 +12,7 @@ use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
+use crate::workbench::program;
 use crate::workbench::report::origin::of_outcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
@@ -42,7 +43,19 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     if args.job.sim && !was_virtual {
         print_note(&"the last failure was in real time, and may not occur in virtual time");
     }
-    let given = line.flags.without(&["--last"]);
+    let mut given = line.flags.without(&["--last"]);
+    if args.job.load.workload.0.name() != earlier.outcome.workload.name {
+        // The project can name a workload program, although another workload has failed.
+        given = given.without(&["-w"]);
+    }
+    // A report never selects a program.
+    let test = match test.workload_program() {
+        Some(_) if test.has("--plan") => test.without(&["-w"]),
+        Some(recorded) if !given.has("-w") => {
+            return Err(invalid(program::not_named(recorded.file_name().unwrap_or_default().display())));
+        }
+        _ => test,
+    };
     let test = test.filter(|flag| !given.has(&flag.name) || flag.name == "--node");
     let mut job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
     // The plan and the seed are no change of the task, but the other flags of the test can be.

@@ -5,7 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser, ValueParser};
+use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, Args, Command, Id};
 use log::LevelFilter;
 
@@ -24,6 +25,7 @@ use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Separation, Settings, Topology, TxnOptions};
+use crate::workbench::program::{is_path, named};
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::plan::Plan;
 
@@ -72,7 +74,7 @@ impl JobArgs {
     /// Reads the plan of `--plan`, and applies the options that a plan does not replace.
     pub(super) fn read_plan(&self, workloads: &[&'static dyn Workload]) -> io::Result<Option<Plan>> {
         let Some(path) = &self.plan else { return Ok(None) };
-        let mut plan = read_plan(path, workloads)?;
+        let mut plan = read_plan(path, &[workloads, self.load.workload.program().as_slice()].concat())?;
         plan.settings.logging = self.logging.messages();
         self.load.apply_program_options(&mut plan.settings);
         Ok(Some(plan))
@@ -112,6 +114,12 @@ pub(in crate::cli) struct LogArgs {
 #[derive(Clone, Copy)]
 pub(in crate::cli) struct Named(pub &'static dyn Workload);
 
+impl Named {
+    fn program(self) -> Option<&'static dyn Workload> {
+        workload::is_program(self.0).then_some(self.0)
+    }
+}
+
 impl PartialEq for Named {
     fn eq(&self, other: &Self) -> bool {
         self.0.name() == other.0.name()
@@ -121,7 +129,7 @@ impl PartialEq for Named {
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args, PartialEq)]
 pub(in crate::cli) struct LoadArgs {
-    /// Workload to run: its requests and its checker
+    /// Workload to run, or the path of your own workload program, such as ./workload.py
     #[arg(short, long, display_order = 0, value_parser = workloads(&workload::ALL))]
     pub(in crate::cli) workload: Named,
     /// Number of concurrent clients, or 4n for four per node
@@ -280,7 +288,10 @@ static SETTINGS: LazyLock<Command> =
 /// Returns the options that conflict with `--plan`, because a plan contains their values.
 pub(super) fn options_in_plan() -> Vec<Id> {
     let ids = SETTINGS.get_arguments().map(|arg| arg.get_id().clone());
-    ids.filter(|id| !PROGRAM_OPTIONS.contains(&id.as_str())).chain(NodesArgs::IDS.map(Id::from)).collect()
+    // The plan of a workload program needs `-w`. `slips::check` refuses any other value.
+    ids.filter(|id| id != "workload" && !PROGRAM_OPTIONS.contains(&id.as_str()))
+        .chain(NodesArgs::IDS.map(Id::from))
+        .collect()
 }
 
 /// Whether a flag is a setting of a test, such as its rate or its nodes.
@@ -343,6 +354,32 @@ pub(in crate::cli) fn workloads(all: &[&'static dyn Workload]) -> OneOf<Named> {
     OneOf(choices.collect())
 }
 
+/// Parses the name of a workload, or the path of a workload program.
+#[derive(Clone)]
+pub(super) struct NameOrPath(pub(super) OneOf<Named>);
+
+impl TypedValueParser for NameOrPath {
+    type Value = Named;
+
+    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<Named, clap::Error> {
+        let path = Path::new(value);
+        if is_path(path) {
+            return Ok(Named(named(path)));
+        }
+        self.0.parse_ref(command, arg, value).map_err(|mut error| {
+            if path.is_file() || path.extension().is_some() {
+                let tip = format!("a workload program needs a path with a slash: ./{}", path.display());
+                error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+            }
+            error
+        })
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        self.0.possible_values()
+    }
+}
+
 fn distributions() -> OneOf<Distribution> {
     let all = [Distribution::Constant, Distribution::Uniform, Distribution::Exponential];
     OneOf(all.map(|distribution| (distribution.name().into(), distribution)).into())
@@ -361,9 +398,13 @@ pub(in crate::cli) fn program(name: PathBuf) -> PathBuf {
 /// Sets the workloads that `-w` accepts in each subcommand.
 pub(in crate::cli) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
     for name in ["test", "explore", "check"] {
-        let accepted = if name == "check" { workload::checkable(all) } else { all.to_vec() };
+        let parser: ValueParser = if name == "check" {
+            workloads(&workload::checkable(all)).into()
+        } else {
+            NameOrPath(workloads(all)).into()
+        };
         command = command.mut_subcommand(name, |subcommand| {
-            subcommand.mut_arg("workload", |arg| arg.value_parser(workloads(&accepted)))
+            subcommand.mut_arg("workload", |arg| arg.value_parser(parser))
         });
     }
     command

@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
+use serde::Deserialize;
+
 use crate::cli::input::{is_json, read_text};
 use crate::cli::print::terminal::invalid;
+use crate::workbench::program;
 use crate::workbench::report::origin::{DATA_RACE, of_outcome};
 use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::format::with_path;
@@ -77,6 +80,11 @@ fn released_origin(plan: &Plan, path: &Path) -> Origin {
     origin
 }
 
+#[derive(Deserialize)]
+struct Head {
+    workload: PathBuf,
+}
+
 /// Reads the plan of `--plan`.
 pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
     if path.is_dir() && !plan_file(path).exists() {
@@ -88,7 +96,13 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
 
     let file = &plan_file(path);
     let text = read_text(file, PLAN_MEBIBYTES_MAX).map_err(with_path(file))?;
-    let mut plan = Plan::of_workloads(workloads, &text)
+    // The user's program comes first. Any other one can be read, but does not run.
+    let unnamed = serde_json::from_str(&text)
+        .ok()
+        .map(|Head { workload }| workload)
+        .filter(|name| program::is_path(name))
+        .map(|path| program::unnamed(&path));
+    let mut plan = Plan::of_workloads(&[workloads, unnamed.as_slice()].concat(), &text)
         .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
     if !plan.origin.is_stated() {
         plan.origin = released_origin(&plan, path);

@@ -37,7 +37,7 @@ pub(in crate::cli) struct Program<'a> {
     pub(in crate::cli) own: OwnNode<'a>,
     /// The arguments for the nodes.
     args: Vec<OsString>,
-    workload: &'static dyn Workload,
+    pub(super) workload: &'static dyn Workload,
     pub(in crate::cli) is_virtual: bool,
     shows_stderr: bool,
 }
@@ -68,6 +68,9 @@ impl<'a> Program<'a> {
     pub(in crate::cli) fn check(&self) -> io::Result<()> {
         if self.bin.is_none() {
             self.own.check(self.workload.name())?;
+        }
+        if let Some(program) = self.workload.properties().program {
+            program.start().map_err(invalid)?;
         }
         match self.driver() {
             Driver::RealTime if self.own.choice == Choice::Planted => {

@@ -27,8 +27,8 @@ use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
 use crate::workbench::traced;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::workload::properties;
 use crate::workbench::workload::properties::Form;
+use crate::workbench::workload::{is_program, properties};
 use crate::workbench::world::plan::Plan;
 
 /// The flags of a task that a search keeps. Seeds draw the others.
@@ -128,6 +128,9 @@ impl Search {
         let mut flags = line.flags.without(&OF_ONE_SHARD);
         for path in flags.iter_mut().filter(|flag| flag.name == "--bin").flat_map(|flag| &mut flag.value) {
             *path = Path::new(path).file_name().unwrap_or(path).to_owned();
+        }
+        if let Some(name) = flags.workload_program().and_then(Path::file_name) {
+            flags = flags.with("-w", Path::new(".").join(name));
         }
         flags.to_string()
     }
@@ -295,7 +298,8 @@ pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &Com
         }
     }
     let test = Flags::default().with("--plan", plan).with_switch("--sim", program.is_virtual);
-    line.command("test", &test.chain(&line.flags.only(&["--store"])).chain(&nodes))
+    let kept: &[&str] = if is_program(program.workload) { &["-w", "--store"] } else { &["--store"] };
+    line.command("test", &test.chain(&line.flags.only(kept)).chain(&nodes))
 }
 
 /// Decides whether tests of a program run in virtual time.

@@ -59,6 +59,7 @@ pub(super) const NOT_OF_NODES: [&str; 10] = [
 /// Refuses an argument for the nodes that is meant as something else, and prints notes for the other slips.
 pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
     check_second_plan(&line.flags)?;
+    check_workload_of_plan(&line.flags)?;
     if let Some(first) = args.positional.first() {
         check_positional(first, args, line)?;
     }
@@ -73,6 +74,17 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
     }
 
     line.warn(find(args, &line.flags, &line.typed))
+}
+
+/// Refuses `-w` beside a plan, which has its workload. Only a workload program has to be named again.
+pub(in crate::cli) fn check_workload_of_plan(flags: &Flags) -> io::Result<()> {
+    match flags.only(&["--plan", "--last"]).iter().next() {
+        Some(flag) if flags.has("-w") && flags.workload_program().is_none() => Err(invalid(format!(
+            "{} cannot be used with --workload, unless that is the path of a workload program",
+            flag.name
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Describes the probable mistakes in the flags of a test. `args` and `flags` result from the `typed` words.

@@ -147,8 +147,8 @@ impl<'a> Job<'a> {
     pub(in crate::cli) fn unobserved(&self, world: &World) -> Gaps {
         let mut gaps = Gaps::default();
         if !self.plan.may_be_reduced() {
-            let missing = Observations::of(world.history()).missing;
-            gaps.extend(missing.into_iter().map(|effect| Gap::Unobserved(effect.to_owned())));
+            let missing = Observations::of(world.history(), world.workload()).missing;
+            gaps.extend(missing.into_iter().map(Gap::Unobserved));
         }
         gaps
     }

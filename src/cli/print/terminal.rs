@@ -77,6 +77,13 @@ pub(in crate::cli) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);
 }
 
+/// Prints lines below an error.
+pub(in crate::cli) fn print_evidence(lines: &[String]) {
+    for line in lines {
+        let _ = writeln!(anstream::stderr(), "  {}", printable(line));
+    }
+}
+
 pub(in crate::cli) fn print_note(text: &dyn Display) {
     write_stderr(Style::new().bold(), NOTE, text);
 }

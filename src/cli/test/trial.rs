@@ -12,11 +12,11 @@ use crate::cli::print::terminal::invalid;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
-use crate::workbench::report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::{Results, certain};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
+use crate::workbench::{interrupt, program, report};
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -90,6 +90,11 @@ impl Trial<'_> {
         let give_up = || Some(format!("before the verdict: the recordings are in {}", self.folder.display()));
         let check = || progress.check(&world, || Results::of_plan(&world, &self.plan));
         let results = with_deadline(self.subject.driver().is_virtual(), CHECK_TIME_MAX, give_up, check);
+        if let (Err(mistake), None) = (program::check(), interrupt::signal()) {
+            // The test has no verdict, so it must not become the last failure.
+            let _ = fs::remove_dir_all(&self.folder);
+            return Err(mistake);
+        }
         Ok(Judged { world, results, ending, recorded })
     }
 

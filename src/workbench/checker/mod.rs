@@ -54,7 +54,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    const fn from_flags(is_invalid: bool, is_unknown: bool) -> Self {
+    pub(crate) const fn from_flags(is_invalid: bool, is_unknown: bool) -> Self {
         if is_invalid {
             Self::Invalid
         } else if is_unknown {
@@ -99,7 +99,7 @@ impl<T> Findings<T> {
     }
 
     /// Adds a sentence for each of the first findings, and one sentence with the number of further findings.
-    fn explain(&self, sentences: &mut Vec<String>, sentence: impl FnMut(&T) -> String) {
+    pub(crate) fn explain(&self, sentences: &mut Vec<String>, sentence: impl FnMut(&T) -> String) {
         let explained = Findings::EXPLAINED;
         sentences.extend(self.listed.iter().take(explained).map(sentence));
         if self.total > explained {
@@ -117,7 +117,7 @@ impl<T> FromIterator<T> for Findings<T> {
 }
 
 /// Starts the explanations of a checker. If `is_unchecked`, the first one states that nothing was checked.
-fn unchecked(is_unchecked: bool, reason: &str) -> Vec<String> {
+pub(crate) fn unchecked(is_unchecked: bool, reason: &str) -> Vec<String> {
     if is_unchecked { vec![format!("{reason}, so nothing was checked")] } else { Vec::new() }
 }
 

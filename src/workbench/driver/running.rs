@@ -96,6 +96,12 @@ impl Running {
         })
     }
 
+    /// The CPU time of the running threads of its group. It is zero without `/proc`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn cpu_time(&self) -> Duration {
+        Duration::from_nanos(super::load::of_groups(&[self.group()])[0].ran)
+    }
+
     /// Kills the process and its children.
     pub(crate) fn kill(&mut self) {
         kill_family(self.group(), &self.mark);

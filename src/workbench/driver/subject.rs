@@ -101,7 +101,12 @@ impl Subject<'_> {
                 hints.add_waits(world);
                 ending
             }
-            Self::RealTime(executable) => processes::run(world, &executable.program(data, logs), each_turn),
+            Self::RealTime(executable) => {
+                if let Some(program) = world.workload().properties().program {
+                    program.await_start(world.settings());
+                }
+                processes::run(world, &executable.program(data, logs), each_turn)
+            }
         }
     }
 

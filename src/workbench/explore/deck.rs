@@ -22,6 +22,8 @@ pub(crate) enum Peers {
     /// One node sends or receives nearly all of them.
     WithLeader,
     Equal,
+    /// Like `Equal`, but the requests can have moved a leader. Half of the seeds assume one.
+    Unclear,
 }
 
 impl Behaviour {
@@ -31,6 +33,11 @@ impl Behaviour {
 
     /// Returns the scenario of a seed. `must_agree` says that the nodes need one order of all writes.
     pub(super) fn scenario(self, seed: u64, must_agree: bool) -> &'static Scenario {
+        if self.peers == Peers::Unclear {
+            // Not the lowest bit alone, because each of two shards has only one value of it.
+            let peers = if seed.count_ones().is_multiple_of(2) { Peers::WithLeader } else { Peers::Equal };
+            return Self { peers, ..self }.scenario(seed / 2, must_agree);
+        }
         let deck = deal(&self.counts(must_agree));
         let size = deck.len() as u64;
         // Each round begins one card later. Otherwise one of a few shards could get all slow scenarios.
@@ -63,7 +70,7 @@ impl Behaviour {
                 (&CLOCK_JUMPS, 1),
             ],
             // Owners of keys, a commit in two phases, or quorums.
-            (Peers::Equal, true) => vec![
+            (Peers::Equal | Peers::Unclear, true) => vec![
                 (&MIXED, 3),
                 (&CONTENTION, 3),
                 (&LOSSES, 2),

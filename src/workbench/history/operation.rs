@@ -122,9 +122,15 @@ pub(crate) enum ErrorKind {
     QueueEmpty,
     /// The response violated the protocol.
     Malformed,
+    /// A `"$field"` in the request of a workload program had no value.
+    NotSent,
 }
 
 impl Invocation {
+    pub(crate) fn was_sent(&self) -> bool {
+        self.error != Some(ErrorKind::NotSent)
+    }
+
     /// Whether the operation completed before the test ended.
     pub fn is_complete(&self) -> bool {
         self.interval.completed < Instant::END

@@ -54,7 +54,9 @@ use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
-use crate::workbench::workload::{CompletedTest, FINAL_ATTEMPTS, Finding, Workload, reads_after_probes};
+use crate::workbench::workload::{
+    CompletedTest, FINAL_ATTEMPTS, Finding, Workload, is_program, reads_after_probes,
+};
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
@@ -249,7 +251,7 @@ impl Judgement {
             }
         }
         let refusal = if verdict == Verdict::Valid {
-            notes.extend(Observations::of(history).notes);
+            notes.extend(Observations::of(history, workload).notes);
             Gap::of_refusals(history, workload, settings, &names)
         } else {
             Ok(None)
@@ -329,7 +331,9 @@ fn count_operations(
     faults: Option<&[Window]>,
 ) -> stats::Stats {
     let is_extra = |invocation: &Invocation| {
-        invocation.is_probe || (invocation.is_final && reads_after_probes(workload, settings))
+        invocation.is_probe
+            || !invocation.was_sent()
+            || (invocation.is_final && reads_after_probes(workload, settings))
     };
     let invocations =
         history.iter().filter(|invocation| !is_extra(invocation) && workload.counts(invocation.operation.f));
@@ -343,7 +347,16 @@ fn count_operations(
             is_final: invocation.is_final,
         })
         .collect();
-    let stats = stats::check(&operations, settings.availability);
+    let mut stats = stats::check(&operations, settings.availability);
+    if is_program(workload) {
+        // A correct node can refuse each request of a type that a user has defined. Beside any success, that is only a gap.
+        stats.without_success.retain(|_, verdict| {
+            *verdict = Verdict::Unknown;
+            stats.all.ok == 0
+        });
+        stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
+        return stats;
+    }
     if stats.without_success.is_empty() {
         return stats;
     }
@@ -577,10 +590,16 @@ impl Results {
             return Vec::from_iter(why::failed(world, failure, &self.names));
         }
 
+        // The rules assume the requests of built-in workloads. For a program, a success can report a refusal.
+        let shown = if is_program(world.workload()) {
+            Vec::new()
+        } else {
+            self.finding.first_witnesses(world.history())
+        };
         let symptoms = Symptoms {
             unresponsive: &self.silent.iter().map(|silent| (silent.node, silent.since)).collect::<Vec<_>>(),
             questions,
-            shown: &self.finding.first_witnesses(world.history()),
+            shown: &shown,
         };
         why::find_causes(world, symptoms, &self.names)
     }

@@ -1,12 +1,13 @@
 //! The effects that the operations of a history show. A weak model can allow a node that stores or replicates nothing.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::evidence::{NEVER_OBSERVED, READ, successful_reads};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::format::counted;
+use crate::workbench::workload::{Workload, is_program};
 
 /// The effect that a history of reads lacks.
 pub(super) const A_WRITE: &str = "a write";
@@ -19,8 +20,8 @@ const COMMITTED_OFFSET: &str = "a committed offset above 0 in a response to list
 /// What a history shows. An effect that it cannot show, such as replication with one node, is in no list.
 #[derive(Default)]
 pub(crate) struct Observations {
-    pub(crate) observed: Vec<&'static str>,
-    pub(crate) missing: Vec<&'static str>,
+    pub(crate) observed: Vec<String>,
+    pub(crate) missing: Vec<String>,
     /// A sentence for each missing effect that no other one implies.
     pub(super) notes: Vec<String>,
 }
@@ -34,8 +35,12 @@ pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
 }
 
 impl Observations {
-    pub(crate) fn of(history: &[Invocation]) -> Self {
+    pub(crate) fn of(history: &[Invocation], workload: &dyn Workload) -> Self {
         let mut observations = Self::default();
+        if is_program(workload) {
+            observations.successes(history);
+            return observations;
+        }
         observations.any_write(history);
         observations.changed_read(history);
         observations.foreign_write(history);
@@ -44,17 +49,28 @@ impl Observations {
         observations
     }
 
-    fn add(&mut self, effect: &'static str, is_observed: bool) {
+    fn add(&mut self, effect: &str, is_observed: bool) {
         if is_observed {
-            self.observed.push(effect);
+            self.observed.push(effect.to_owned());
         } else {
             self.add_missing(effect, "");
         }
     }
 
-    fn add_missing(&mut self, effect: &'static str, details: &str) {
-        self.missing.push(effect);
+    fn add_missing(&mut self, effect: &str, details: &str) {
+        self.missing.push(effect.to_owned());
         self.notes.push(format!("{NEVER_OBSERVED}{effect}{details}"));
+    }
+
+    /// For a workload program, the only known effects are the successes of each type.
+    fn successes(&mut self, history: &[Invocation]) {
+        let mut has_succeeded = BTreeMap::<_, bool>::new();
+        for invocation in history.iter().filter(|invocation| !invocation.is_probe) {
+            *has_succeeded.entry(invocation.operation.f).or_default() |= invocation.answer().is_some();
+        }
+        for (kind, has_succeeded) in has_succeeded {
+            self.add(&format!("a successful {kind}"), has_succeeded);
+        }
     }
 
     /// The effect is missing if the clients only read or dequeue.
@@ -63,7 +79,7 @@ impl Observations {
         if matches!(f, READ | "dequeue") && history.iter().all(|other| other.operation.f == f) {
             self.add_missing(A_WRITE, &format!("; each operation is a {f}"));
         } else {
-            self.observed.push(A_WRITE);
+            self.observed.push(A_WRITE.to_owned());
         }
     }
 
@@ -71,7 +87,7 @@ impl Observations {
     fn changed_read(&mut self, history: &[Invocation]) {
         let Some(first) = successful_reads(history).next() else { return };
         if successful_reads(history).any(|read| read.answer() != first.answer()) {
-            return self.observed.push(CHANGED_READ);
+            return self.observed.push(CHANGED_READ.to_owned());
         }
 
         let last = successful_reads(history).last().unwrap_or(first);
@@ -125,7 +141,7 @@ impl Observations {
         if is_foreign && has_several_nodes {
             self.add(REMOTE_WRITE, is_remote);
         } else if has_several_nodes {
-            self.missing.push(REMOTE_WRITE);
+            self.missing.push(REMOTE_WRITE.to_owned());
         }
     }
 

@@ -109,3 +109,8 @@ pub(crate) fn is_in_maelstrom(name: &str) -> bool {
 pub fn by_name(name: &str) -> Option<&'static dyn Workload> {
     ALL.into_iter().find(|workload| workload.name() == name || workload.aliases().contains(&name))
 }
+
+/// Whether a workload is a program of the user.
+pub(crate) fn is_program(workload: &dyn Workload) -> bool {
+    workload.properties().program.is_some()
+}

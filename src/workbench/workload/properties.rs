@@ -1,6 +1,10 @@
 //! Properties of a workload for history files and verdicts.
 
+use std::fmt;
+
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 /// The properties of a workload. The type is not exported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,6 +19,35 @@ pub struct Properties {
     pub(crate) initial: Option<Initial>,
     /// Whether the checker copies the results of operations, which then take more memory.
     pub(crate) copies_results: bool,
+    /// The user's program, if the workload is one. The kinds of its operations then have no meaning for other checks.
+    pub(crate) program: Option<&'static dyn Programmed>,
+}
+
+/// What a test needs from a workload program, apart from its workload.
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run workload programs"))]
+pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
+    /// Starts the program, if the user has named it. Each command does this before its first test.
+    fn start(&self) -> Result<(), String>;
+
+    /// Waits until the program responds. In real time, a slow start during a test would delay the clients.
+    fn await_start(&self, settings: &Settings);
+
+    /// Whether the program has made a mistake, which ends each test.
+    fn has_failed(&self) -> bool;
+
+    /// Whether the field `workload` of a plan stands for this program.
+    fn is_at(&self, path: &str) -> bool;
+
+    /// Checks an operation of a plan.
+    fn operation(&self, kind: &str, fields: Data) -> Result<Operation, String>;
+
+    /// Returns an operation with the values of its `"$field"`s, or why the client of a process cannot send it.
+    fn fill(
+        &self,
+        operation: &Operation,
+        process: usize,
+        history: &[Invocation],
+    ) -> Result<Operation, Box<str>>;
 }
 
 /// Whether a checker needs the order of the operations in real time.

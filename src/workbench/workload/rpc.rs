@@ -27,6 +27,9 @@ pub struct Rpc {
     pub errors: &'static [(ErrorCode, &'static str)],
 }
 
+/// The fields of a reply that can have any fields. Its address is the mark, because users build an [`Rpc`] from its fields.
+static ANY_FIELDS: [Field; 1] = [Field::new("…", Shape::Any, "Any fields", "null")];
+
 /// A field of a body.
 #[derive(Debug)]
 pub struct Field {
@@ -226,6 +229,11 @@ impl Rpc {
         Self { request, about, fields: &[], reply, reply_fields: &[], errors: &[] }
     }
 
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) const fn with_any_fields(request: &'static str, reply: &'static str) -> Self {
+        Self::new(request, reply, "").returns(&ANY_FIELDS)
+    }
+
     /// Sets the fields of the request.
     #[must_use]
     pub const fn takes(self, fields: &'static [Field]) -> Self {
@@ -260,7 +268,9 @@ impl Rpc {
             return Err(MalformedReply(format!("type: expected {:?}, found {found:?}", self.reply)));
         }
 
-        self.check_reply_fields(body)?;
+        if !std::ptr::eq(self.reply_fields, ANY_FIELDS.as_slice()) {
+            self.check_reply_fields(body)?;
+        }
         Ok(Ok(Reply { rpc: self, body }))
     }
 
@@ -303,6 +313,11 @@ impl<'a> Reply<'a> {
             (Some(field), Some(value)) => field.shape.fill(value.into()),
             _ => Data::Null,
         }
+    }
+
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn whole(&self) -> Data {
+        self.body.value().into()
     }
 
     /// The field with this name, as the node wrote it.

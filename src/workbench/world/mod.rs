@@ -556,12 +556,15 @@ impl Plan {
 }
 
 fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
-    let invocations =
-        world.history().iter().filter(|invocation| !invocation.is_final && !invocation.is_probe);
-    invocations.map(|invocation| PlannedOperation {
+    let invocations = world
+        .history()
+        .iter()
+        .enumerate()
+        .filter(|(_, invocation)| !invocation.is_final && !invocation.is_probe);
+    invocations.map(|(index, invocation)| PlannedOperation {
         at: invocation.interval.invoked - world.started(),
         // Each new process of a worker has the number of the last process plus the number of workers.
         worker: invocation.process % world.settings().workers,
-        operation: invocation.operation.clone(),
+        operation: world.clients.operations.templates.get(&index).unwrap_or(&invocation.operation).clone(),
     })
 }

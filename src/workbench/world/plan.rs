@@ -169,8 +169,11 @@ impl Plan {
             Availability::AtLeast(fraction) => json!(fraction),
         };
 
+        // A plan never selects a program, so it has only the name of the file, and can move to any folder.
+        let is_of_program = workload::is_program(self.workload);
+        let folder = if is_of_program { "./" } else { "" };
         let mut members = vec![
-            ("workload", json!(self.workload.name())),
+            ("workload", json!([folder, self.workload.name()].concat())),
             ("seed", json!(settings.seed)),
             ("nodes", json!(settings.nodes)),
             ("first_node", json!(settings.first_node)),
@@ -239,7 +242,7 @@ impl Plan {
         members.extend(self.chance.map(|chance| ("seeds", json!(chance))));
 
         // A plan has the oldest version that can describe it.
-        let version = if self.needs_version_5() {
+        let version = if self.needs_version_5() || is_of_program {
             5
         } else if settings.search.requires_write {
             4
@@ -317,7 +320,10 @@ fn find_workload(
     workloads: &[&'static dyn Workload],
     name: &str,
 ) -> Result<&'static dyn Workload, PlanError> {
-    if let Some(workload) = workloads.iter().find(|workload| workload.name() == name) {
+    let is_meant = |workload: &dyn Workload| {
+        workload.properties().program.map_or(workload.name() == name, |program| program.is_at(name))
+    };
+    if let Some(workload) = workloads.iter().find(|workload| is_meant(**workload)) {
         return Ok(*workload);
     }
     let names: Vec<_> = workloads.iter().map(|workload| workload.name()).collect();
@@ -576,10 +582,6 @@ impl Row {
         let invalid =
             |member: &str, allowed: &str, found: &str| expected(&format!("{path}.{member}"), allowed, found);
 
-        let kinds = workload.operations();
-        let Some(f) = kinds.iter().copied().find(|kind| *kind == self.f) else {
-            return Err(invalid("f", &format!("one of {}", kinds.join(", ")), &self.f));
-        };
         let at = time(&format!("{path}.at"), &self.at)?;
         if self.worker >= workers {
             let range = format!("a worker from 0 to {}", workers - 1);
@@ -593,6 +595,15 @@ impl Row {
         let Some(value) = value.map(Data::from) else {
             return Err(invalid("value", "a value with fewer nested levels", written));
         };
-        Ok(PlannedOperation { at, worker: self.worker, operation: Operation { f, value } })
+
+        let kinds = workload.operations();
+        let operation = match (workload.properties().program, kinds.iter().find(|kind| **kind == self.f)) {
+            (Some(program), _) => program
+                .operation(&self.f, value)
+                .map_err(|problem| invalid_plan(format!("{path}: {problem}")))?,
+            (None, Some(f)) => Operation { f, value },
+            (None, None) => return Err(invalid("f", &format!("one of {}", kinds.join(", ")), &self.f)),
+        };
+        Ok(PlannedOperation { at, worker: self.worker, operation })
     }
 }

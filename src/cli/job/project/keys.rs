@@ -111,6 +111,11 @@ impl<'a> Given<'a> {
             }
     }
 
+    /// Whether the command repeats a test, and leaves it to the file to name the workload program of that test.
+    pub(super) fn needs_workload_program(&self) -> bool {
+        !self.flags.only(&["--plan", "--last"]).is_empty() && self.flags.only(&["-w", "--task"]).is_empty()
+    }
+
     /// Whether a typed flag conflicts with `--real-time`, for which `sim = false` stands in a search.
     pub(super) fn excludes_real_time(&self) -> bool {
         self.flag("real-time").is_some_and(|flag| self.conflicts_with(flag))
@@ -133,7 +138,7 @@ impl<'a> Given<'a> {
             // The failures of messenger's own nodes do not belong to the project.
             "regressions" | "real_time" | "new_starts" | "hosts" | "isolate" => flags.iter().any(is_own_node),
             "task" => has_typed_test,
-            "seed" | "first_seed" | "test_count" => has_test,
+            "workload" | "seed" | "first_seed" | "test_count" => has_test,
             id if NodesArgs::IDS.contains(&id) => has_test || flags.iter().any(names_nodes),
             _ => has_test && options_in_plan().contains(flag.get_id()),
         }

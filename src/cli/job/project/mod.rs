@@ -23,7 +23,7 @@ use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite};
-use crate::workbench::{traced, workload};
+use crate::workbench::{program, traced, workload};
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
 pub(super) const REGRESSIONS: &str = "regressions";
@@ -196,7 +196,11 @@ fn add_keys(
     if find(&entries, "task").is_some() {
         given.add_task_key();
     }
-    entries.retain(|entry| given.leaves(&entry.key) && !(is_sim(entry, false) && given.excludes_real_time()));
+    entries.retain(|entry| {
+        let names_program = entry.key == "workload" && entry.text().is_ok_and(program::is_path);
+        let applies = given.leaves(&entry.key) || (names_program && given.needs_workload_program());
+        applies && !(is_sim(entry, false) && given.excludes_real_time())
+    });
 
     let mut words = vec![given.command.get_name().into()];
     add_entries(given, &entries, folder.is_some(), &mut words)?;

@@ -10,6 +10,7 @@ use rustix::process::geteuid;
 
 use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL, name_of};
 use crate::cli::print::terminal::{invalid, print_note};
+use crate::workbench::program;
 use crate::workbench::text::format::with_path;
 
 pub(in crate::cli) const PROJECT_FILE: &str = "messenger.toml";
@@ -60,7 +61,11 @@ pub(super) fn enter(folder: &Path, command: &Command, flags: &mut Flags) -> io::
         // A suite can also be a name, and `--against` a command.
         let may_be_file =
             flag.name == "--against" || (flag.name == POSITIONAL && command.get_name() == "grade");
-        let is_file = if may_be_file { Path::new(value).is_file() } else { is_path(&flag.name) };
+        let is_file = if may_be_file {
+            Path::new(value).is_file()
+        } else {
+            is_path(&flag.name) || (flag.name == "-w" && program::is_path(&value))
+        };
         if is_file {
             *value = path::absolute(&value)?.into();
         }

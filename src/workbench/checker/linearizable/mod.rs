@@ -11,6 +11,8 @@ pub(crate) mod refusal;
 mod register;
 mod ring;
 mod search;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod stepped;
 pub(crate) mod strings;
 mod witness;
 

@@ -53,6 +53,9 @@ pub(crate) struct Findings {
     /// The effects that a seed has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     observed: Option<BTreeSet<String>>,
+    /// For each type of request of a workload program, the number of checked responses.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) steps: BTreeMap<String, usize>,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -128,6 +131,12 @@ impl Findings {
         }
     }
 
+    pub(super) fn add_steps(&mut self, steps: BTreeMap<impl Into<String>, usize>) {
+        for (kind, count) in steps {
+            add_count(&mut self.steps, kind.into(), count);
+        }
+    }
+
     /// Adds effects that a seed has shown. Each effect that seeds have missed, and none has shown, is a gap.
     pub(super) fn add_observed(&mut self, effects: impl IntoIterator<Item = String>) {
         let observed = self.observed.get_or_insert_default();
@@ -167,6 +176,7 @@ impl Findings {
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.has_unchecked_refusals |= shard.has_unchecked_refusals;
         self.effects.add(shard.effects);
+        self.add_steps(shard.steps);
         self.gaps.extend(shard.gaps);
         for (effect, seeds) in shard.unobserved {
             add_count(&mut self.unobserved, effect, seeds);

@@ -9,6 +9,7 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::explore::deck::{Behaviour, Peers};
+use crate::workbench::workload::is_program;
 use crate::workbench::world::World;
 
 /// The seed of the tests before a search. Process ids and random names follow from it, so no later test may have it.
@@ -52,7 +53,7 @@ fn peers(world: &World) -> Peers {
     if world.settings().nodes > 2 && world.has_central_node() {
         Peers::WithLeader
     } else if world.has_messages_between_nodes() || world.waits().has_connected_nodes {
-        Peers::Equal
+        if is_program(world.workload()) { Peers::Unclear } else { Peers::Equal }
     } else {
         Peers::Unused
     }

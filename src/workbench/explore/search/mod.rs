@@ -55,8 +55,10 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
+use crate::workbench::program::count_steps;
 use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::workload::is_program;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -278,12 +280,15 @@ impl<'a, O: Observer> Search<'a, O> {
             is_new_unknown || refusal.is_some() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
-        let observed = Observations::of(run.world.history()).observed;
+        let observed = Observations::of(run.world.history(), plan.workload).observed;
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
+        if is_program(plan.workload) {
+            state.findings.add_steps(count_steps(run.world.history()));
+        }
         if !plan.may_be_reduced() {
-            state.findings.add_observed(observed.into_iter().map(str::to_owned));
+            state.findings.add_observed(observed);
         }
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;

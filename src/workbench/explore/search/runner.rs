@@ -12,12 +12,12 @@ use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::driver::traced::Originals;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::run_plan;
-use crate::workbench::interrupt;
 use crate::workbench::report::{Report, temporary};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
+use crate::workbench::{interrupt, program};
 
 /// Real time after which a test of processes is long, and between two reports of its progress.
 const LONG_TEST: Duration = Duration::from_secs(2);
@@ -250,12 +250,15 @@ impl<'a> Runner<'a> {
 
     /// Takes the error that has stopped the search, if there is one. A signal is no error: the findings so far count.
     pub(crate) fn check_stopped(&self) -> io::Result<()> {
-        let stopped = self.stopped.lock().expect("no thread panicked").take();
+        let stopped =
+            self.stopped.lock().expect("no thread panicked").take().or_else(|| program::check().err());
         stopped.filter(|_| interrupt::signal().is_none()).map_or(Ok(()), Err)
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        interrupt::signal().is_some() || self.stopped.lock().expect("no thread panicked").is_some()
+        interrupt::signal().is_some()
+            || program::check().is_err()
+            || self.stopped.lock().expect("no thread panicked").is_some()
     }
 }
 

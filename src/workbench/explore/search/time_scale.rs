@@ -11,7 +11,8 @@ use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::{Action, Cut, Links, PlannedFault};
 use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::Swarm;
-use crate::workbench::workload::{Workload, generate_writes};
+use crate::workbench::history::Operation;
+use crate::workbench::workload::{Workload, generate_writes, is_program};
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 use crate::workbench::world::{World, is_served};
 
@@ -30,6 +31,9 @@ const NODES: usize = 3;
 
 /// Time between two writes.
 const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Enough writes for both of the longest waits.
+const REPETITIONS: usize = 300;
 
 /// Enough clients that one is free for each write, with a timeout of 5 s.
 const CLIENTS: usize = 60;
@@ -57,7 +61,7 @@ impl Waits {
             settings.nodes = NODES;
         }
         settings.workers = CLIENTS.next_multiple_of(settings.nodes);
-        let operations = writes(swarm.workload, &settings);
+        let operations = writes(runner, swarm.workload, &settings)?;
         let run = |settings: Settings, is_done: &dyn Fn(&World) -> bool| {
             let plan = Plan::new(swarm.workload, settings, Some(operations.clone()));
             let mut world = World::of_plan(plan).map_err(io::Error::other)?;
@@ -104,13 +108,40 @@ impl Waits {
 }
 
 /// Returns writes at equal intervals, for the clients in turn. A read may need no leader.
-fn writes(workload: &dyn Workload, settings: &Settings) -> Vec<PlannedOperation> {
-    let (mut generator, mut rng) = (workload.generator(settings), Rng::with_seed(0));
-    let writes = generate_writes(&mut *generator, settings.workers, &mut rng);
-    let planned = writes.zip((0..settings.workers).cycle()).zip(0..);
-    planned
+fn writes(
+    runner: &Runner<'_>,
+    workload: &'static dyn Workload,
+    settings: &Settings,
+) -> io::Result<Vec<PlannedOperation>> {
+    let writes: Vec<_> = if is_program(workload) {
+        first_success(runner, workload, settings)?.into_iter().cycle().take(REPETITIONS).collect()
+    } else {
+        generate_writes(&mut *workload.generator(settings), settings.workers, &mut Rng::with_seed(0))
+            .collect()
+    };
+    let planned = writes.into_iter().zip((0..settings.workers).cycle()).zip(0..);
+    Ok(planned
         .map(|((operation, worker), index)| PlannedOperation { at: INTERVAL * index, worker, operation })
-        .collect()
+        .collect())
+}
+
+/// Returns the request that stands for the writes of a workload program, whose kinds are unknown.
+fn first_success(
+    runner: &Runner<'_>,
+    workload: &'static dyn Workload,
+    settings: &Settings,
+) -> io::Result<Option<Operation>> {
+    let find = |world: &World| {
+        world
+            .history()
+            .iter()
+            .find(|invocation| invocation.answer().is_some())
+            .map(|first| first.operation.clone())
+    };
+    let mut world = World::new(workload, settings.clone()).map_err(io::Error::other)?;
+    runner.run_until(&mut world, &|world| find(world).is_some())?;
+    runner.check_stopped()?;
+    Ok(find(&world))
 }
 
 /// Returns when the writes ended that began from a time on, and that a node has served.

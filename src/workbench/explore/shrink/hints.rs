@@ -1,5 +1,6 @@
 //! Smaller plans that the results of a failed test suggest.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::changes::ended_at;
@@ -31,13 +32,20 @@ pub(crate) fn until_failure(world: &World, results: &Results) -> Vec<Plan> {
     }
 }
 
-/// Returns the indexes of the operations on the key of the first anomaly, if the workload has independent registers.
+/// Returns the indexes of the operations on the key of the first anomaly, if the workload has independent keys.
 fn on_wrong_register(world: &World, results: &Results) -> Vec<usize> {
     let history = world.history();
-    let key = |index: usize| history[index].operation.value.item(0)?.as_int();
-    let has_registers = matches!(properties(world.workload()).form, Form::Registers);
+    let properties = properties(world.workload());
+    let key = |index: usize| {
+        let value = &history[index].operation.value;
+        match (properties.form, properties.program) {
+            (Form::Registers, _) => value.item(0),
+            (_, Some(_)) => value.get("key").map(Cow::Borrowed),
+            _ => None,
+        }
+    };
     let wrong = results.finding.first_witnesses(history).first().and_then(|&index| key(index));
-    (0..history.len()).filter(|&index| has_registers && wrong.is_some() && key(index) == wrong).collect()
+    (0..history.len()).filter(|&index| wrong.is_some() && key(index) == wrong).collect()
 }
 
 /// Returns the plan of a test without the faults of links that have affected no message.

@@ -29,6 +29,7 @@ use crate::timer::TimerKey;
 use crate::workbench::cluster::{self, ProtocolError, ToClient};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Invocation;
+use crate::workbench::workload::properties::Programmed;
 use crate::workbench::workload::{Client, RequestBody, Rpc, Workload};
 
 /// The cluster, with the events of clients.
@@ -56,6 +57,7 @@ pub(crate) struct Clients {
     unprepared: Vec<usize>,
     /// Buffer for requests.
     request_body: RequestBody,
+    program: Option<&'static dyn Programmed>,
     schedule: Schedule,
     pauses: Pauses,
     /// The number of generated operations that have become due.
@@ -203,6 +205,7 @@ impl Clients {
             operations: Operations::new(Rng::with_seed(settings.seed), workload.generator(&settings)),
             pauses: Pauses::new(settings.seed),
             due: 0,
+            program: workload.properties().program,
             joining: BTreeMap::new(),
             unexpected: Unexpected::default(),
             refused: BTreeMap::new(),

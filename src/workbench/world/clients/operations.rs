@@ -20,6 +20,8 @@ pub(crate) struct Operations {
     pub(super) rng: Rng,
     /// The operations so far, in the order of their invocations.
     pub(super) history: Vec<Invocation>,
+    /// The operations with a `"$field"` as a plan needs them, by their index in the history.
+    pub(crate) templates: BTreeMap<usize, Operation>,
     /// The number of operations before the [last writes](super::last_write), if these have begun.
     closed_at: Option<usize>,
     /// The outcome that an operation has while it is open. The next operation reuses its memory.
@@ -46,6 +48,7 @@ impl Operations {
             generator,
             rng,
             history: Vec::new(),
+            templates: BTreeMap::new(),
             closed_at: None,
             unfinished: None,
             phase_start: 0,

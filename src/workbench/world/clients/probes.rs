@@ -123,7 +123,9 @@ pub(crate) fn is_served(invocation: &Invocation) -> bool {
                 | ErrorCode::TXN_CONFLICT
         ))
     );
-    !is_refused && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
+    invocation.was_sent()
+        && !is_refused
+        && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
 }
 
 #[cfg(test)]

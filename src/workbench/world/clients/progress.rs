@@ -51,7 +51,9 @@ impl Clients {
         self.progress = Progress {
             started: cluster.now,
             waiting: workers.clone().map(|worker| (worker, None)).collect(),
-            is_one_enough: self.workload.may_need_a_leader() && served_before.contains(&false),
+            // The requests of a program can have removed a node from its cluster.
+            is_one_enough: self.program.is_some()
+                || (self.workload.may_need_a_leader() && served_before.contains(&false)),
             has_one_served: served_after.contains(&true),
             refusals: Vec::new(),
         };

@@ -81,18 +81,40 @@ impl Clients {
 
         let Operations { generator, rng, .. } = &mut self.operations;
         let mut cx = GeneratorContext { rng, now, process: self.workers[worker].process };
-        // Call the generator even for planned operations, because its state determines the final phase.
-        let generated = generator.next(worker, &mut cx);
-        self.invoke(cluster, worker, planned.unwrap_or(generated));
+        let operation = match planned {
+            Some(planned) if self.program.is_some() => planned,
+            // Any other generator runs even for planned operations, because its state determines the final phase.
+            _ => {
+                let generated = generator.next(worker, &mut cx);
+                planned.unwrap_or(generated)
+            }
+        };
+        self.invoke(cluster, worker, operation);
     }
 
     /// Adds an operation to the history and takes its first step.
-    pub(super) fn invoke(&mut self, cluster: &mut Cluster, worker: usize, operation: Operation) {
+    pub(super) fn invoke(&mut self, cluster: &mut Cluster, worker: usize, mut operation: Operation) {
         let Worker { process, node, ref mut client, .. } = self.workers[worker];
-        let step = client.begin(&operation, &mut self.request_body);
-
-        let Operations { history, unfinished, .. } = &mut self.operations;
+        let Operations { history, unfinished, templates, .. } = &mut self.operations;
         let invocation = history.len();
+
+        let mut obstacle = None;
+        if let Some(program) = self.program {
+            if program.has_failed() {
+                self.phase = Phase::Done;
+                return;
+            }
+            match program.fill(&operation, process, history) {
+                Ok(filled) if filled == operation => {}
+                Ok(filled) => drop(templates.insert(invocation, mem::replace(&mut operation, filled))),
+                Err(reason) => obstacle = Some(reason),
+            }
+        }
+        let (step, error) = match obstacle {
+            None => (client.begin(&operation, &mut self.request_body), None),
+            Some(reason) => (Step::Done(Outcome::Fail(reason)), Some(ErrorKind::NotSent)),
+        };
+
         history.push(Invocation {
             process,
             node,
@@ -101,7 +123,7 @@ impl Clients {
             outcome: unfinished.take().unwrap_or_else(|| Outcome::Info("the test ended".into())),
             is_final: matches!(self.phase, Phase::Final | Phase::Probing | Phase::Writing),
             is_probe: matches!(self.phase, Phase::Probing | Phase::Writing),
-            error: None,
+            error,
         });
 
         if self.phase != Phase::Writing {

@@ -1,0 +1,168 @@
+//! Turns the lists of `generate` into the requests of clients.
+//!
+//! An operation has the type of its request as its kind, and an object with the other fields as its value.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::protocol::{HEADER, Program};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::workload::{
+    Client, Generator, GeneratorContext, MalformedReply, Reply, RequestBody, Step,
+};
+
+/// Returns `token` for the value `"$token"`.
+fn referenced_field(value: &Data) -> Option<&str> {
+    value
+        .as_text()?
+        .strip_prefix('$')
+        .filter(|name| name.starts_with(|first: char| first.is_alphabetic() || first == '_'))
+}
+
+/// Replaces each `"$field"` in a value by the result of `find`. The error is the first field without a result.
+fn replace<'a, 'b>(value: &'a Data, find: &impl Fn(&str) -> Option<&'b Data>) -> Result<Data, &'a str> {
+    Ok(match (value, referenced_field(value)) {
+        (_, Some(name)) => find(name).ok_or(name)?.clone(),
+        (Data::List(items), _) => {
+            Data::list(items.iter().map(|item| replace(item, find)).collect::<Result<Vec<_>, _>>()?)
+        }
+        (Data::Map(fields), _) => Data::Map(
+            fields
+                .iter()
+                .map(|(name, item)| Ok((name.clone(), replace(item, find)?)))
+                .collect::<Result<_, &str>>()?,
+        ),
+        _ => value.clone(),
+    })
+}
+
+/// Replaces each `"$field"` by that field of the last response with it, for the same client and key.
+pub(super) fn fill(
+    operation: &Operation,
+    process: usize,
+    history: &[Invocation],
+) -> Result<Operation, Box<str>> {
+    let key = operation.value.get("key");
+    // A key such as `"$id"` comes from the response to a request without that key.
+    let has_open_key = key.and_then(referenced_field).is_some();
+    let find = |name: &str| {
+        let own = history.iter().rev().filter(|earlier| earlier.process == process);
+        own.filter(|earlier| has_open_key || earlier.operation.value.get("key") == key)
+            .find_map(|earlier| earlier.answer()?.get(name))
+    };
+    let fields =
+        replace(&operation.value, &find).map_err(|name| format!("not sent: \"${name}\" has no value"))?;
+    Ok(Operation::new(operation.f, fields))
+}
+
+pub(super) fn node_names(settings: &Settings) -> Vec<String> {
+    settings.node_numbers().map(|node| format!("n{node}")).collect()
+}
+
+/// Gives each worker the requests of one list after another.
+#[derive(Debug)]
+pub(super) struct Lists {
+    program: &'static Program,
+    nodes: Vec<String>,
+    /// The number of lists so far.
+    index: u64,
+    /// The rest of the list of each worker.
+    rests: Vec<VecDeque<Operation>>,
+    /// The requests that probes repeat: the last one of each type, by whether it succeeded.
+    last_requests: BTreeMap<(bool, &'static str), Operation>,
+    probe_counts: Vec<usize>,
+}
+
+impl Lists {
+    pub(super) fn new(program: &'static Program, settings: &Settings) -> Self {
+        Self {
+            program,
+            nodes: node_names(settings),
+            index: 0,
+            rests: vec![VecDeque::new(); settings.workers],
+            last_requests: BTreeMap::new(),
+            probe_counts: vec![0; settings.workers],
+        }
+    }
+}
+
+impl Generator for Lists {
+    fn next(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
+        if self.rests[worker].is_empty() {
+            self.rests[worker]
+                .extend(self.program.generate(cx.rng.u32(..), self.index, &self.nodes).into_iter().flatten());
+            self.index += 1;
+        }
+        // After a mistake of the program, the test ends before it sends this.
+        self.rests[worker].pop_front().unwrap_or_else(|| Operation::new("", Data::Null))
+    }
+
+    fn completed(&mut self, worker: usize, invocation: &Invocation) {
+        let is_ok = invocation.answer().is_some();
+        if invocation.was_sent() && !invocation.is_probe {
+            self.last_requests.insert((is_ok, invocation.operation.f), invocation.operation.clone());
+            if !is_ok {
+                self.rests[worker].clear();
+            }
+        }
+    }
+
+    /// The types take turns, because a node that works can refuse one of them for ever, such as that for a held lock.
+    fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
+        let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
+        let candidates = self.last_requests.range((has_success, "")..);
+        let request = candidates.cycle().nth(self.probe_counts[worker]).map(|(_, request)| request.clone());
+        self.probe_counts[worker] += 1;
+        request.unwrap_or_else(|| self.next(worker, cx))
+    }
+}
+
+/// Sends the request of an operation. The result is an object with the fields of the response.
+#[derive(Debug)]
+pub(super) struct Caller(pub(super) &'static Program);
+
+impl Client for Caller {
+    fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step {
+        request.call(self.0.rpc(operation.f).expect("the operation has passed this check"));
+        if let Data::Map(fields) = &operation.value {
+            for (name, value) in fields {
+                request.field(name.as_text().unwrap_or_default(), value);
+            }
+        }
+        Step::Call
+    }
+
+    fn reply(
+        &mut self,
+        _: &Operation,
+        reply: Reply<'_>,
+        _: &mut RequestBody,
+    ) -> Result<Step, MalformedReply> {
+        let mut result = reply.whole();
+        if let Data::Map(fields) = &mut result {
+            fields.retain(|(name, _)| !HEADER.contains(&name.as_text().unwrap_or_default()));
+        }
+        Ok(Step::ok(result))
+    }
+}
+
+/// Formats an operation as `acquire key=1 => token=2`.
+pub(crate) fn describe(invocation: &Invocation) -> String {
+    let fields = |value: &Data| {
+        let fields = if let Data::Map(fields) = value { &fields[..] } else { &[] };
+        fields
+            .iter()
+            .map(|(name, value)| format!(" {}={value}", name.as_text().unwrap_or_default()))
+            .collect::<Vec<_>>()
+            .concat()
+    };
+    let result = match &invocation.outcome {
+        Outcome::Ok(value) if fields(value).is_empty() => " ok".to_owned(),
+        Outcome::Ok(value) => fields(value),
+        Outcome::Fail(reason) => format!(" fail: {reason}"),
+        Outcome::Info(reason) => format!(" info: {reason}"),
+        Outcome::Silence { .. } => " no response".to_owned(),
+    };
+    format!("{}{} =>{result}", invocation.operation.f, fields(&invocation.operation.value))
+}
