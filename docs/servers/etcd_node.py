@@ -35,25 +35,41 @@ def wait_for_leader(address: str) -> None:
     deadline = time.monotonic() + 8
     while time.monotonic() < deadline:
         with suppress(OSError, RuntimeError):
-            call(address, "range", {"key": encode("any")})
+            call(address, "kv/range", {"key": encode("any")})
             return
         time.sleep(0.2)
 
 
 def translate(address: str, request: Body) -> Body:
+    if request["type"] in ("add_member", "remove_member"):
+        return change_members(address, request["type"] == "add_member")
+
     key = encode(request["key"])
     if request["type"] == "write":
-        call(address, "put", {"key": key, "value": encode(request["value"])})
+        call(address, "kv/put", {"key": key, "value": encode(request["value"])})
         return {}
 
     if request["type"] == "cas":
         compare = {"key": key, "target": "VALUE", "value": encode(request["from"])}
         put = {"request_put": {"key": key, "value": encode(request["to"])}}
-        result = call(address, "txn", {"compare": [compare], "success": [put]})
+        result = call(address, "kv/txn", {"compare": [compare], "success": [put]})
         return {} if result.get("succeeded") else error(OTHER_VALUE, "the key has another value")
 
-    found = call(address, "range", {"key": key, "serializable": SERIALIZABLE in sys.argv}).get("kvs")
+    found = call(address, "kv/range", {"key": key, "serializable": SERIALIZABLE in sys.argv}).get("kvs")
     return {"value": json.loads(b64decode(found[0]["value"]))} if found else error(NO_SUCH_KEY, "no such key")
+
+
+def change_members(address: str, is_added: bool) -> Body:
+    """Add or remove a member that never starts. With it, a quorum of three nodes needs all of them."""
+    urls = [f"http://{host('n0')}:{PEER_PORT + 1}"]
+    spares = [member for member in call(address, "cluster/member/list", {})["members"] if member["peerURLs"] == urls]
+    if is_added == bool(spares):
+        return error(OTHER_VALUE, "the members need no change")
+    if is_added:
+        call(address, "cluster/member/add", {"peerURLs": urls})
+    else:
+        call(address, "cluster/member/remove", {"ID": spares[0]["ID"]})
+    return {}
 
 
 def encode(value: object) -> str:
@@ -62,7 +78,7 @@ def encode(value: object) -> str:
 
 def call(address: str, method: str, body: Body) -> Body:
     with closing(HTTPConnection(address, CLIENT_PORT, timeout=0.9)) as server:
-        server.request("POST", f"/v3/kv/{method}", json.dumps(body).encode())
+        server.request("POST", f"/v3/{method}", json.dumps(body).encode())
         response = server.getresponse()
         result: Body = json.load(response)
     if response.status != 200:

@@ -6,7 +6,8 @@ use std::{env, fs};
 use fastrand::Rng;
 
 use super::*;
-use crate::workbench::checker::{Completion, Verdict, interval};
+use crate::time::Instant;
+use crate::workbench::checker::{Completion, Interval, Verdict};
 use crate::workbench::history::Outcome;
 use crate::workbench::history::data::Data;
 
@@ -39,7 +40,7 @@ fn invocation(fields: &[(&str, i64)], from: u64, to: u64, outcome: Outcome) -> I
         process: 0,
         node: 0,
         operation,
-        interval: interval(from, to),
+        interval: Interval { invoked: Instant::from_micros(from), completed: Instant::from_micros(to) },
         outcome,
         is_final: false,
         is_probe: false,

@@ -15,6 +15,7 @@ mod leftovers;
 mod logs;
 mod moment;
 mod origins;
+mod own_workload;
 mod power_loss;
 mod remains;
 mod repetition;

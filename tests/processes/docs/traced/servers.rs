@@ -94,3 +94,19 @@ fn etcd_repeats_its_seeds_side_by_side() {
     };
     assert_eq!(status, 0, "{output}");
 }
+
+#[test]
+#[ignore = "slow"]
+fn etcd_stays_linearizable_while_its_members_change() {
+    let options = "test --strict --hosts -w ./etcd_members.py --time-limit 15 --rate 20 --seed 1";
+    let Some((status, output)) = run(
+        "etcd",
+        options,
+        &["partition n0|n1,n2 at 12s for 2s"],
+        &["etcd_node.py"],
+        &folder("etcd-members"),
+    ) else {
+        return;
+    };
+    assert!(status == 0 && output.contains("steps: add_member"), "{output}");
+}
