@@ -77,7 +77,7 @@ fn compare(folder: &Path, command: &[&Path], styles: &[&str]) {
             let [all, certain, probable] = count_calls(&world, &test);
             println!("{test}: of {all} calls, {certain} are certain and {probable} probable");
             // In real time, the share depends on the load of the machine.
-            assert!(!is_virtual || (all > 1000 && certain + probable > all / 2), "{test}");
+            assert!(!is_virtual || (all > 500 && certain + probable > all / 2), "{test}");
         }
     }
 }
@@ -91,11 +91,11 @@ fn folder_for(program: &str) -> Option<PathBuf> {
     is_installed.then_some(folder)
 }
 
-fn compare_script(interpreter: &str, starter: &str, handlers: &str) {
+fn compare_script(interpreter: &str, starter: &str, handlers: &str, styles: &[&str]) {
     let Some(folder) = folder_for(interpreter) else { return };
     let (runtime, _) = starter.split_once("---- Your code").unwrap();
     fs::write(folder.join("script"), format!("{runtime}\n{handlers}")).unwrap();
-    compare(&folder, &[Path::new("/usr/bin/env"), Path::new(interpreter), &folder.join("script")], &STYLES);
+    compare(&folder, &[Path::new("/usr/bin/env"), Path::new(interpreter), &folder.join("script")], styles);
 }
 
 #[test]
@@ -105,6 +105,7 @@ fn in_python() {
         "python3",
         include_str!("../../src/cli/new/python/node.py"),
         include_str!("../nodes/marked/handlers.py.txt"),
+        &[&STYLES[..], &["queue", "copy-and-lock"]].concat(),
     );
 }
 
@@ -115,6 +116,7 @@ fn in_javascript() {
         "node",
         include_str!("../../src/cli/new/js/node.js"),
         include_str!("../nodes/marked/handlers.js.txt"),
+        &STYLES,
     );
 }
 

@@ -232,13 +232,13 @@ impl Screen {
         self.parts.push((rank, Part::Lists(lists.collect())));
     }
 
-    /// Fits lists into these rows. If even their shortest forms do not fit, the first lists are left out.
+    /// Fits lists into these rows. If even their shortest forms do not fit, the last lists are left out.
     fn rows_of_lists(&self, mut lists: &[Vec<String>], room: usize) -> Rows {
         let height = |lists: &[Vec<String>], share: usize| {
             lists.iter().map(|list| list.len().min(share)).sum::<usize>()
         };
         while height(lists, LIST_ROWS_MIN) > room {
-            lists = &lists[1..];
+            lists = &lists[..lists.len() - 1];
         }
         let longest = lists.iter().map(Vec::len).max().unwrap_or(0);
         let share =

@@ -55,6 +55,14 @@ impl Progress {
         Self { bar, is_recovering: false, failures: Failures::default(), part: 0..0, shown_ms: 0 }
     }
 
+    /// Prints the end of a test that ran beside others, and moves the bar on to the next one.
+    pub(super) fn end_test<T>(&self, number: u64, count: u64, print: impl FnOnce() -> T) -> T {
+        let printed = self.bar.suspend(print);
+        self.bar.set_position((self.part.end - self.part.start).saturating_mul(number));
+        self.bar.set_prefix(format!("test {} of {count}: ", count.min(number + 1)));
+        printed
+    }
+
     /// Runs the check of a test.
     pub(super) fn check<T>(&mut self, world: &World, check: impl FnOnce() -> T) -> T {
         let message = format!("checking {}", counted(world.history().len(), "operation"));

@@ -21,7 +21,7 @@ use crate::cli::print::terminal::{NO_VERDICT, print, print_error, print_note, pr
 use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
-use crate::workbench::driver::subject::Subject;
+use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::explore::search::{NOT_REPEATED, Replay};
 use crate::workbench::report::junit::{Case, CaseOutcome};
@@ -105,7 +105,8 @@ impl<'a> Runner<'a> {
         let logging = &self.args.job.logging;
         let prints_events = logging.log_stderr || logging.messages() != Logging::default();
         if self.args.task.is_empty()
-            || !job.program.is_virtual
+            // Nothing can stop a needless test whose simulated handler loops.
+|| job.program.driver() != Driver::Traced
             || prints_events
             || self.so_far.has_reached_machine
         {
@@ -124,6 +125,7 @@ impl<'a> Runner<'a> {
             (job, plan, None)
         };
         let trial = Trial { started, ..self.trials(job, subject)(plan)? };
+        self.store.announce(&trial.folder);
         self.introduce(&trial)?;
         let progress = || Progress::new(trial.plan.settings.time_limit, trial.number(), job.count);
         let judged = trial.run(progress, &AtomicBool::new(false))?;
@@ -141,33 +143,31 @@ impl<'a> Runner<'a> {
         // The name of a report is its millisecond, and the names have to sort as the seeds do.
         let trials =
             plans.inspect(|_| thread::sleep(Duration::from_millis(1))).map(self.trials(job, subject));
-        let progress = |number| {
-            (number <= job.count).then(|| Progress::new(job.plan.settings.time_limit, number, job.count))
-        };
-        let (mut bar, mut status) = (progress(2), Ok(0));
+        let (store, mut progress) = (self.store, Progress::new(job.plan.settings.time_limit, 2, job.count));
+        let trials = trials.inspect(|trial| trial.iter().for_each(|trial| store.announce(&trial.folder)));
+        let (mut status, mut last) = (Ok(0), None);
 
-        run_in_order(
-            jobs,
-            trials,
-            |trial, is_needless| trial.map(|trial| (trial.run(Progress::hidden, is_needless), trial)),
-            |ran| {
-                drop(bar.take());
-                status = ran.and_then(|(judged, trial)| {
-                    let next = trial.number() + 1;
-                    self.introduce(&trial)?;
-                    let status = self.finish(trial, judged?, None)?;
-                    if status == 0 {
-                        bar = progress(next);
-                    }
-                    Ok(status)
-                });
-                matches!(status, Ok(0))
-            },
-            |ran| {
-                // A folder that remains is an incomplete report, which `clean` removes.
-                let _ = ran.and_then(|(_, trial)| fs::remove_dir_all(trial.folder));
-            },
-        );
+        progress.with_lines(|progress| {
+            run_in_order(
+                jobs,
+                trials,
+                |trial, is_needless| trial.map(|trial| (trial.run(Progress::hidden, is_needless), trial)),
+                |ran| {
+                    status = ran.and_then(|(judged, trial)| {
+                        last = Some(trial.folder.clone());
+                        progress.end_test(trial.number(), job.count, || {
+                            self.introduce(&trial)?;
+                            self.finish(trial, judged?, None)
+                        })
+                    });
+                    matches!(status, Ok(0))
+                },
+                |ran| drop(ran.and_then(|(_, trial)| fs::remove_dir_all(trial.folder))),
+            );
+        });
+        if let Some(folder) = last {
+            store.announce(&folder);
+        }
         status
     }
 
@@ -189,7 +189,6 @@ impl<'a> Runner<'a> {
     }
 
     fn introduce(&self, trial: &Trial<'_>) -> io::Result<()> {
-        self.store.announce(&trial.folder);
         if self.is_quiet() {
             return Ok(());
         }
@@ -198,13 +197,13 @@ impl<'a> Runner<'a> {
 
     /// Writes and prints a test, and returns its exit status.
     fn finish(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> io::Result<u8> {
-        let (job, seed, started) = (trial.job, trial.plan.settings.seed, trial.started);
+        let (job, seed, took) = (trial.job, trial.plan.settings.seed, judged.took);
         for hint in trial.subject.take_speed_hints() {
             print_note(&hint);
         }
         self.so_far.has_reached_machine |= judged.world.waits().reaches_machine;
         let ended = self.write_report(trial, judged, replay);
-        self.cases.push(self.case(job, &ended, started.elapsed()));
+        self.cases.push(self.case(job, &ended, took));
 
         let gaps = &ended.outcome.gaps;
         if !gaps.is_empty() {
@@ -228,7 +227,7 @@ impl<'a> Runner<'a> {
     fn write_report(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let (number, seed) = (trial.number(), trial.plan.settings.seed);
         let Trial { job, plan, folder, command, .. } = trial;
-        let Judged { world, mut results, mut ending, recorded } = judged;
+        let Judged { world, mut results, mut ending, recorded, .. } = judged;
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {

@@ -39,6 +39,7 @@ pub(super) struct Judged {
     pub(super) ending: Ending,
     /// Whether its recordings are complete.
     pub(super) recorded: io::Result<()>,
+    pub(super) took: Duration,
 }
 
 impl Trial<'_> {
@@ -47,7 +48,7 @@ impl Trial<'_> {
         self.plan.settings.seed.wrapping_sub(self.job.plan.settings.seed).min(self.job.count - 1) + 1
     }
 
-    /// Processes end as soon as the test `is_needless`.
+    /// Ends with an error as soon as the test `is_needless`.
     pub(super) fn run(
         &self,
         progress: impl Fn() -> Progress,
@@ -84,6 +85,9 @@ impl Trial<'_> {
             world.end_early_if(certain::has_failed);
         }
         let ending = self.run_nodes(&mut world, &mut progress, is_needless)?;
+        if is_needless.load(Ordering::Relaxed) {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let recorded = report::write_recordings(&world, &self.folder);
@@ -95,7 +99,7 @@ impl Trial<'_> {
             let _ = fs::remove_dir_all(&self.folder);
             return Err(mistake);
         }
-        Ok(Judged { world, results, ending, recorded })
+        Ok(Judged { world, results, ending, recorded, took: self.started.elapsed() })
     }
 
     fn run_nodes(

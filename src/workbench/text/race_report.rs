@@ -41,14 +41,14 @@ pub(crate) struct RaceReader {
 struct Access {
     /// Such as `read` or `previous atomic write`.
     kind: String,
-    /// The innermost frame of the most telling code.
+    /// The innermost frame of the user's code, or else of a library.
     place: Option<(Code, String)>,
     /// Go prints a function in the line before its file.
     function: String,
     is_complete: bool,
 }
 
-/// Whose code a frame is, from the most telling to the least.
+/// Whose code a frame is, in the order in which a report prefers them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Code {
     User,

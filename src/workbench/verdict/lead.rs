@@ -174,10 +174,10 @@ impl Results {
             _ if OWN_CAUSES.contains(&lead.name) => return catalog::next_step(lead.name, self.workload),
             _ if lead.name == NOT_A_MESSAGE => return self.help_for_line(),
             _ if may_disagree => AGREE.to_owned(),
+            (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
             _ if shows_calls => return None,
             (_, Reason::Anomaly | Reason::Unresponsive) => format!("{EVENTS}; {}", usual_causes(lead.name)),
             (_, Reason::Unavailable) => usual_causes(lead.name),
-            (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
             _ => return catalog::next_step(lead.name, self.workload),
         };
         Some(if self.has_exception() { format!("first check the error on stderr; {step}") } else { step })

@@ -118,6 +118,8 @@ pub struct Results {
     pub polling: BTreeMap<usize, Instant>,
     /// Why the test is not valid, the most important reason first. A valid test can have reasons that its purpose accepts.
     pub(crate) reasons: Vec<Reason>,
+    /// The operations that show an unmet requirement.
+    pub(crate) unmet_operations: Vec<usize>,
     /// Nodes that served no request after the faults, as sentences.
     stuck: Vec<String>,
     /// Whether a node has served any request of the history.
@@ -541,6 +543,7 @@ impl Results {
             cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
             reasons: Vec::new(),
+            unmet_operations: Vec::new(),
             has_served: faults::has_served(world),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),

@@ -46,7 +46,7 @@ fn each_output_follows_a_forwarded_request_to_the_last_write_and_a_late_response
         r#"-> n1 echo echo="b""#,
         "n1 -> n0 echo",
         r#"n0 -> lin-kv read key="last" => read_ok value=7"#,
-        "last write: operation 0 (echo), confirmed only after its echo_ok",
+        "last write: this value, acknowledged after its echo_ok, by n0 for operation 0 (echo)",
         "n0 -> lin-kv write",
         "(after n0 sent echo_ok) write_ok",
     ];
@@ -84,6 +84,31 @@ fn an_error_that_reaches_the_client_is_shown_in_place_of_advice() {
     assert_in_order(&output, &["n0 -> lin-kv cas", "error code=20", "n0 -> c", "error code=20", "--moment"]);
     assert!(!output.contains("help: "), "{output}");
     run_in(root, "logs --moment", 0);
+}
+
+#[test]
+fn a_requirement_shows_the_two_requests_that_broke_it() {
+    let code = "
+offsets = {}
+def on_send(request):
+    log = offsets.setdefault(request['body']['key'], [])
+    log.append([len(log), request['body']['msg']])
+    node.reply(request, {'type': 'send_ok', 'offset': len(log) - 1})
+def on_poll(request):
+    node.reply(request, {'type': 'poll_ok', 'msgs': {key: offsets.get(key, [])[at:] for key, at in request['body']['offsets'].items()}})
+async def on_commit_offsets(request):
+    await kv.write('commits', request['body']['offsets'])
+    node.reply(request, {'type': 'commit_offsets_ok'})
+async def on_list_committed_offsets(request):
+    node.reply(request, {'type': 'list_committed_offsets_ok', 'offsets': await kv.read('committed', {})})";
+    let Some(root) = &with_handlers(code) else { return };
+    let parts = [
+        r#"write key="commits""#,
+        r#"read key="committed""#,
+        "last write: none",
+        "help: `list_committed_offsets` has to",
+    ];
+    assert_in_order(&run_in(root, &format!("{TEST} --task 5a"), 1), &parts);
 }
 
 #[test]

@@ -28,6 +28,7 @@ type Message struct {
 	Body Body   `json:"body"`
 
 	hasResponse bool
+	earlier     chan struct{} // closed when the handlers of all earlier lines have started
 }
 
 // Body has the fields of a message.
@@ -94,14 +95,14 @@ type Node struct {
 	tables      sync.Mutex // guards the next fields, and the change of id
 	nextReplyID int
 	nextCallID  int
-	calls       map[int]chan Body // by msg_id
-	reported    map[string]string // the last value of each key of the state, as JSON
+	calls       map[int]chan Message // by msg_id
+	reported    map[string]string    // the last value of each key of the state, as JSON
 }
 
 var random = rand.New(rand.NewSource(time.Now().UnixNano()))
 
 // Calls have a random start: after a restart, a late response to the killed process must not match a new call.
-var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Body{}, reported: map[string]string{}}
+var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Message{}, reported: map[string]string{}}
 
 // send sends a message that gets no response.
 func (n *Node) send(dest string, body Body) {
@@ -125,21 +126,26 @@ func (n *Node) reply(request *Message, body Body) {
 // call sends a request and returns the body of its response, or an *Error, with code 0 after the timeout.
 func (n *Node) call(dest string, body Body, timeout time.Duration) (Body, error) {
 	n.tables.Lock()
-	msgID, responses := n.nextCallID, make(chan Body, 1)
+	msgID, responses := n.nextCallID, make(chan Message, 1)
 	n.nextCallID++
 	n.calls[msgID] = responses
 	n.tables.Unlock()
 	defer n.endCall(msgID)
 	n.send(dest, body.with("msg_id", msgID))
 
-	if holdsMutex() {
+	isHandler := holdsMutex()
+	if isHandler {
 		n.mutex.Unlock()
 		defer n.mutex.Lock()
 	}
 	select {
 	case <-time.After(timeout):
 		return nil, &Error{0, fmt.Sprintf("no response from %s within %v", dest, timeout)}
-	case response := <-responses:
+	case message := <-responses:
+		if isHandler {
+			<-message.earlier
+		}
+		response := message.Body
 		if response["type"] != "error" {
 			return response, nil
 		}
@@ -150,7 +156,7 @@ func (n *Node) call(dest string, body Body, timeout time.Duration) (Body, error)
 }
 
 // endCall returns the channel of a pending call, or nil: a response can arrive late, or twice.
-func (n *Node) endCall(msgID int) chan Body {
+func (n *Node) endCall(msgID int) chan Message {
 	n.tables.Lock()
 	defer n.tables.Unlock()
 	responses := n.calls[msgID]
@@ -263,11 +269,11 @@ func (n *Node) run(handle func(kind string, request *Message) error) {
 			n.mutex.Lock()
 			return
 		}
-		if request := n.receive(line); request != nil {
-			previous, own := started, make(chan struct{})
+		if request := n.receive(line, started); request != nil {
+			own := make(chan struct{})
 			started = own
 			go func() {
-				<-previous
+				<-request.earlier
 				n.mutex.Lock()
 				defer n.mutex.Unlock()
 				close(own)
@@ -278,8 +284,8 @@ func (n *Node) run(handle func(kind string, request *Message) error) {
 }
 
 // receive passes a response to its call, or returns a request.
-func (n *Node) receive(line []byte) *Message {
-	var message Message
+func (n *Node) receive(line []byte, earlier chan struct{}) *Message {
+	message := Message{earlier: earlier}
 	if err := decode(line, &message); err != nil || message.Body == nil {
 		log.Printf("not a message: %s", line)
 		return nil
@@ -289,7 +295,7 @@ func (n *Node) receive(line []byte) *Message {
 		return &message
 	}
 	if responses := n.endCall(msgID); responses != nil {
-		responses <- message.Body
+		responses <- message
 	}
 	return nil
 }

@@ -36,7 +36,9 @@ def canonical(value):
     if isinstance(value, (list, tuple, set, frozenset)):
         items = map(canonical, value)
         return "[" + ", ".join(items if isinstance(value, (list, tuple)) else sorted(items)) + "]"
-    return canonical(vars(value)) if type(value).__repr__ is object.__repr__ else as_json(value)
+    if hasattr(value, "__dataclass_fields__") or type(value).__repr__ is object.__repr__:
+        return canonical({name: getattr(value, name) for name in getattr(value, "__slots__", None) or vars(value)})
+    return as_json(value)
 
 
 class Error(Exception):

@@ -77,6 +77,8 @@ fn wrong_operations(world: &World, results: &Results) -> BTreeSet<usize> {
             .into_iter()
             .collect(),
         Some(Reason::Unavailable) => history.iter().position(has_failed).into_iter().collect(),
+        Some(Reason::Unmet(..)) => results.unmet_operations.iter().copied().collect(),
+        Some(Reason::NoRecovery) => world.refusals().iter().copied().take(1).collect(),
         _ => BTreeSet::new(),
     }
 }

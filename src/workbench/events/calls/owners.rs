@@ -4,6 +4,7 @@
 //! enough while the node has no other request that can go on. Otherwise a lock or a timer can have resumed such a
 //! request, so the message gets a probable owner, or none.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
@@ -13,11 +14,14 @@ use crate::workbench::environment::journal::{Address, Entry, EventKind};
 use crate::workbench::verdict::why::calls::{header, pair};
 use crate::workbench::world::World;
 
-/// In real time, a node can react to an input for this long. In virtual time, it reacts at the same instant.
+/// In real time, a node can react to an input for this long. In virtual time, it reacts in the same turn.
 const REACTION_MAX: Duration = Duration::from_millis(10);
 
 /// After this time without a response, the timeout of a call can resume its request.
 const TIMEOUT_MIN: Duration = Duration::from_millis(500);
+
+/// Maximum open requests of a node that each turn looks at. Only a forwarding loop or a flood has more.
+const OPEN_MAX: usize = 256;
 
 /// The request for which a message was sent. Each message is an index into the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,8 @@ pub(super) struct Relations {
     pub(super) response: Option<usize>,
     /// The call after whose response the node sent this message and nothing else.
     previous: Option<usize>,
+    /// The body without its ids, which a retry repeats.
+    content: OnceCell<String>,
     /// For the request of a client, its index in the history.
     pub(super) operation: Option<usize>,
     /// The positions of its sending and of its first arrival among all events.
@@ -68,7 +74,8 @@ pub(super) fn relations(world: &World) -> Vec<Relations> {
     }
 
     for turns in read_events(world, &mut all).values() {
-        let mut node = Node { world, all: &mut all, open: BTreeMap::new(), timer_types: BTreeSet::new() };
+        let mut node =
+            Node { world, all: &mut all, open: BTreeMap::new(), newest: None, timer_types: BTreeSet::new() };
         node.assign_all(turns);
     }
     all
@@ -126,6 +133,8 @@ struct Node<'a> {
     all: &'a mut [Relations],
     /// The requests that await their response, each with its calls that have got none.
     open: BTreeMap<usize, Vec<usize>>,
+    /// The request that arrived last.
+    newest: Option<usize>,
     /// The types that the node also sends while it has no request, such as heartbeats.
     timer_types: BTreeSet<String>,
 }
@@ -140,10 +149,11 @@ impl<'a> Node<'a> {
     }
 
     fn assign_all(&mut self, turns: &[Turn]) {
-        let reaction = if self.is_real_time() { REACTION_MAX } else { Duration::ZERO };
         for (number, turn) in turns.iter().enumerate() {
             self.receive(turn);
-            let recent = turns[..=number].iter().rev().take_while(|earlier| turn.at <= earlier.at + reaction);
+            let first = if self.is_real_time() { 0 } else { number };
+            let recent =
+                turns[first..=number].iter().rev().take_while(|earlier| turn.at <= earlier.at + REACTION_MAX);
             if !turn.outputs.is_empty() {
                 self.assign(turn, recent.flat_map(|earlier| &earlier.inputs).copied());
             }
@@ -154,6 +164,10 @@ impl<'a> Node<'a> {
         for &input in &turn.inputs {
             if self.all[input].expects_response {
                 self.open.entry(input).or_default();
+                self.newest = Some(input);
+                if self.open.len() > OPEN_MAX {
+                    self.open.pop_first();
+                }
             }
             if let Some(call) = self.all[input].request
                 && let Some(calls) = self.all[call].owner.and_then(|owner| self.open.get_mut(&owner.request))
@@ -225,11 +239,19 @@ impl<'a> Node<'a> {
         let waits = |calls: &[usize]| {
             !self.is_real_time() && calls.iter().any(|&call| turn.at < self.entry(call).sent + TIMEOUT_MIN)
         };
-        let has_rival = self.open.iter().any(|(&request, calls)| request != owner.request && !waits(calls));
+        let mut others = self.open.iter().filter(|&(&request, _)| request != owner.request).peekable();
+        let is_alone = others.peek().is_none();
+        let has_rival = others.any(|(_, calls)| !waits(calls));
         let is_new = turn.inputs.contains(&owner.request);
         let is_running = is_new || self.open.contains_key(&owner.request);
-        // A request that ends releases its locks, so the next request goes on in the same turn.
-        if has_rival && (self.is_real_time() || !is_running || (responds && !is_new)) {
+        let may_be_of_other = if is_running {
+            // A request that ends releases its locks, so another one can go on in the same turn.
+            (has_rival && self.is_real_time()) || (responds && !is_new && !is_alone)
+        } else {
+            // Work after a response can come from a queue that later requests have filled.
+            !is_alone || self.newest != Some(owner.request)
+        };
+        if may_be_of_other {
             return None;
         }
         owner.is_certain &= is_running && !has_rival;
@@ -242,7 +264,7 @@ impl<'a> Node<'a> {
             self.timer_types.insert(header(self.entry(message)).kind);
         }
         let may_have_slept = self.open.len() == 1 && !self.has_timer_type(message);
-        let repeats = |&call: &usize| is_retry(self.entry(message), self.entry(call));
+        let repeats = |&call: &usize| self.without_ids(call) == self.without_ids(message);
         let mut candidates = self
             .open
             .iter()
@@ -251,28 +273,29 @@ impl<'a> Node<'a> {
         candidates.next().is_none().then_some(Owner { request, is_certain: false })
     }
 
+    fn without_ids(&self, message: usize) -> (Address, &str) {
+        let entry = self.entry(message);
+        (entry.dest, self.all[message].content.get_or_init(|| Value::Object(content(entry)).to_string()))
+    }
+
     fn has_timer_type(&self, message: usize) -> bool {
         self.timer_types.contains(&header(self.entry(message)).kind)
     }
 
-    /// Revises the owners of a row of calls, because the node responded to `request` as soon as the last one had ended.
+    /// Revises the owners of a chain of calls, because the node responded to `request` as soon as the last one had ended.
     fn trace_back(&mut self, request: usize, last: usize) {
-        let is_open_question = |&call: &usize| {
+        let is_revisable = |&call: &usize| {
             self.all[call].sent > self.all[request].arrived
                 && self.all[call].owner.is_none_or(|owner| !owner.is_certain && owner.request != request)
         };
-        let row = std::iter::successors(Some(last), |&call| self.all[call].previous);
-        let row: Vec<_> = row.take_while(is_open_question).collect();
-        // If the row begins with another request, the journal does not show where it passes to this one.
-        let is_unclaimed = row.iter().all(|&call| self.all[call].owner.is_none());
-        for call in row {
+        let chain = std::iter::successors(Some(last), |&call| self.all[call].previous);
+        let chain: Vec<_> = chain.take_while(is_revisable).collect();
+        // If the chain begins with another request, the journal does not show where it passes to this one.
+        let is_unclaimed = chain.iter().all(|&call| self.all[call].owner.is_none());
+        for call in chain {
             self.all[call].owner = is_unclaimed.then_some(Owner { request, is_certain: false });
         }
     }
-}
-
-fn is_retry(message: &Entry, call: &Entry) -> bool {
-    message.dest == call.dest && content(message) == content(call)
 }
 
 /// Returns the fields of a body without its ids.

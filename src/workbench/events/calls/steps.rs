@@ -1,6 +1,6 @@
 //! Lists the messages of one operation as lines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
@@ -45,6 +45,8 @@ pub(super) struct Messages<'a> {
     world: &'a World,
     entries: &'a [Entry],
     relations: Vec<Relations>,
+    /// For each message, the operation for which it was sent, and whether that is certain.
+    operations: Vec<Option<(usize, bool)>>,
     exchanges: Vec<Exchange<'a>>,
 }
 
@@ -60,7 +62,18 @@ struct Shown {
 impl<'a> Messages<'a> {
     pub(super) fn of(world: &'a World) -> Self {
         let entries = world.journal().entries();
-        Self { world, entries, relations: relations(world), exchanges: exchanges(entries) }
+        let mut messages = Self {
+            world,
+            entries,
+            relations: relations(world),
+            operations: Vec::new(),
+            exchanges: exchanges(entries),
+        };
+        // The owner of a message is an earlier one.
+        for message in 0..entries.len() {
+            messages.operations.push(messages.find_operation(message));
+        }
+        messages
     }
 
     /// Returns no steps if the journal ends before the operation does.
@@ -82,23 +95,20 @@ impl<'a> Messages<'a> {
             self.add_steps(&shown, operation, &mut steps);
         }
         if let count @ 1.. = self.count_unassigned(&shown, end.unwrap_or(Instant::END)) {
-            steps
-                .push(remark(format!("not shown: {} whose operation is unknown", counted(count, "message"))));
+            // A short screen keeps the first and the last line, which are the request and usually its response.
+            steps.insert(
+                1,
+                remark(format!("not shown: {} whose operation is unknown", counted(count, "message"))),
+            );
         }
         steps
     }
 
-    /// Returns the operation for which a message was sent, and whether that is certain.
-    fn operation_of(&self, mut message: usize) -> Option<(usize, bool)> {
-        let mut is_certain = true;
-        while let Some(owner) = self.relations[message].owner {
-            if !self.is_followed(owner.request) {
-                return None;
-            }
-            is_certain &= owner.is_certain;
-            message = owner.request;
-        }
-        Some((self.relations[message].operation?, is_certain))
+    fn find_operation(&self, message: usize) -> Option<(usize, bool)> {
+        let Relations { owner, operation, .. } = self.relations[message];
+        let Some(owner) = owner else { return Some((operation?, true)) };
+        let (operation, is_certain) = self.operations[owner.request]?;
+        self.is_followed(owner.request).then_some((operation, is_certain && owner.is_certain))
     }
 
     /// Whether the receiver of a message works for its operation. Gossip is not followed, because it can reach all nodes.
@@ -114,8 +124,7 @@ impl<'a> Messages<'a> {
     fn in_order(&self, operation: usize) -> Vec<Shown> {
         let mut shown = BTreeMap::new();
         for (message, relations) in self.relations.iter().enumerate() {
-            let Some((_, is_certain)) = self.operation_of(message).filter(|&(own, _)| own == operation)
-            else {
+            let Some((_, is_certain)) = self.operations[message].filter(|&(own, _)| own == operation) else {
                 continue;
             };
             shown.insert(relations.sent.or(relations.arrived), Shown { message, call: None, is_certain });
@@ -179,47 +188,43 @@ impl<'a> Messages<'a> {
             return Some("  last write: none".to_owned());
         };
 
-        let mut text = "  last write: ".to_owned();
-        match self.operation_of(index(write.request)) {
+        let operation = match self.operations[index(write.request)] {
             Some((writer, _)) if writer == reader => return None,
             Some((writer, is_certain)) => {
-                let doubt = if is_certain { "" } else { "probably " };
-                let _ =
-                    write!(text, "{doubt}operation {writer} ({})", self.world.history()[writer].operation.f);
+                let doubt = if is_certain { "" } else { " probably" };
+                format!("{doubt} for operation {writer} ({})", self.world.history()[writer].operation.f)
             }
-            None => text += "an unknown operation",
-        }
-        if let Some(kind) = self.earlier_response(index(write.request)) {
-            let _ = write!(text, ", confirmed only after its {kind}");
-        }
-        Some(format!(
-            "{text}, from {} at {}: {}",
-            write.request.src,
-            Seconds(write.response.sent),
-            describe(write.request)
-        ))
+            None => String::new(),
+        };
+        let value = write.value().map(|value| shortened(&value)).unwrap_or_default();
+        let value = if write.value() == read.value() { "this value" } else { &value };
+        let Entry { src, .. } = write.request;
+        let late = self
+            .earlier_response(index(write.request))
+            .map(|kind| format!(", acknowledged after its {kind},"))
+            .unwrap_or_default();
+        Some(format!("  last write: {value}{late} by {src}{operation} at {}", Seconds(write.response.sent)))
     }
 
-    /// Counts the messages without an owner that nodes sent while they had a request of the operation.
+    /// Counts the messages without an owner that a node sent between its first request of the operation and its last response.
     fn count_unassigned(&self, shown: &[Shown], end: Instant) -> usize {
-        let mut unassigned = BTreeSet::new();
-        for request in shown.iter().map(|shown| shown.message) {
-            let Relations { expects_response: true, arrived: Some(arrived), response, .. } =
-                self.relations[request]
-            else {
-                continue;
-            };
-            let Some(node) = self.entries[request].dest.node() else { continue };
-            let end = response.map_or(end, |response| self.entries[response].sent.min(end));
-            let later = self.entries[request..].iter().take_while(|entry| entry.sent <= end);
-            unassigned.extend(later.filter(|entry| entry.src.node() == Some(node)).map(index).filter(
-                |&message| {
-                    let Relations { owner, is_response, sent, .. } = self.relations[message];
-                    owner.is_none() && !is_response && sent > Some(arrived)
-                },
-            ));
+        let mut spans = BTreeMap::new();
+        for &Shown { message, .. } in shown {
+            if let Relations { expects_response: true, arrived: Some(arrived), response, .. } =
+                self.relations[message]
+            {
+                let responded = response.map_or(end, |response| self.entries[response].sent.min(end));
+                let (from, to) = spans.entry(self.entries[message].dest).or_insert((arrived, responded));
+                (*from, *to) = (arrived.min(*from), responded.max(*to));
+            }
         }
-        unassigned.len()
+        let unassigned =
+            self.entries.iter().zip(&self.relations).filter(|(_, of)| of.owner.is_none() && !of.is_response);
+        unassigned
+            .filter(|(entry, of)| {
+                spans.get(&entry.src).is_some_and(|&(from, to)| of.sent > Some(from) && entry.sent <= to)
+            })
+            .count()
     }
 }
 
@@ -235,11 +240,15 @@ fn describe(entry: &Entry) -> String {
 
     let mut text = header(entry).kind;
     for (name, value) in fields {
-        let mut value: Vec<char> = value.to_string().chars().collect();
-        if value.len() > VALUE_MAX {
-            value.splice(VALUE_MAX / 2..value.len() - VALUE_MAX / 2, ['…']);
-        }
-        let _ = write!(text, " {name}={}", String::from_iter(value));
+        let _ = write!(text, " {name}={}", shortened(&value));
     }
     beginning(&text, BODY_MAX).into_owned()
+}
+
+fn shortened(value: &serde_json::Value) -> String {
+    let mut text: Vec<char> = value.to_string().chars().collect();
+    if text.len() > VALUE_MAX {
+        text.splice(VALUE_MAX / 2..text.len() - VALUE_MAX / 2, ['…']);
+    }
+    String::from_iter(text)
 }

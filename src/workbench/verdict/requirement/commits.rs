@@ -5,9 +5,10 @@
 
 use std::collections::HashMap;
 
+use super::breach::Breach;
 use super::{Observed, REQUESTS_MIN};
+use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names};
 
 struct Commit<'a> {
     offset: i64,
@@ -25,25 +26,41 @@ struct Listed<'a> {
     assign: &'a Invocation,
 }
 
-pub(super) fn not_stored(Observed { history, names, .. }: Observed<'_>) -> Option<String> {
+pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
+    let history = test.history;
     let commits = commits(history);
     let listed = listed(history);
 
     let all_commits = || commits.values().flatten();
     if all_commits().count() >= REQUESTS_MIN && !all_commits().any(|commit| commit.is_acknowledged) {
-        return Some("commits are not stored: no commit_offsets succeeded".to_owned());
+        return Some(Breach::new(
+            "commits are not stored: no commit_offsets succeeded",
+            &[all_commits()
+                .map(|commit| commit.poll)
+                .min_by_key(|poll| (poll.interval.invoked, poll.process))?],
+            history,
+        ));
     }
-    let assigns = history.iter().filter(|assign| assign.operation.f == "assign");
-    if listed.is_empty() && assigns.filter(|assign| assign.answer().is_none()).count() >= REQUESTS_MIN {
-        return Some("commits are not listed: no list_committed_offsets succeeded".to_owned());
+    let failed: Vec<_> =
+        history.iter().filter(|assign| assign.operation.f == "assign" && assign.answer().is_none()).collect();
+    if listed.is_empty() && failed.len() >= REQUESTS_MIN {
+        return Some(Breach::new(
+            "commits are not listed: no list_committed_offsets succeeded",
+            &failed[..1],
+            history,
+        ));
     }
 
-    ignored(&listed, &commits, names)
-        .or_else(|| listed.iter().find_map(|listed| invented(listed, &commits, names)))
+    ignored(&listed, &commits, test)
+        .or_else(|| listed.iter().find_map(|listed| invented(listed, &commits, test)))
 }
 
 /// Describes the lists if none of them shows a commit, although their nodes had acknowledged commits.
-fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, names: &Names) -> Option<String> {
+fn ignored(
+    listed: &[Listed<'_>],
+    commits: &Commits<'_>,
+    Observed { history, names, .. }: Observed<'_>,
+) -> Option<Breach> {
     let after_commit = |listed| Some((listed, last_commit(listed, commits)?));
     let checked: Vec<_> = listed.iter().filter_map(after_commit).collect();
     if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
@@ -51,7 +68,7 @@ fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, names: &Names) -> Optio
     }
 
     let (Listed { key, offset, assign }, commit) = checked[0];
-    Some(format!(
+    let sentence = format!(
         "commits are not stored: list_committed_offsets showed a commit of its node in 0 of {} cases; {} acknowledged a \
          commit of offset {} of key {key}, and {} listed {}",
         checked.len(),
@@ -59,7 +76,8 @@ fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, names: &Names) -> Optio
         commit.offset,
         names.place(assign.answered()),
         offset.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}")),
-    ))
+    );
+    Some(Breach::new(sentence, &[commit.poll, assign], history))
 }
 
 /// Returns the last commit of a key that the node of a list acknowledged before the list, unless its offset is 0.
@@ -72,7 +90,11 @@ fn last_commit<'a>(listed: &Listed<'_>, commits: &'a Commits<'a>) -> Option<&'a 
 }
 
 /// Describes a listed offset that is above all commits. It can be higher by one: Apache Kafka lists the next offset to read.
-fn invented(listed: &Listed<'_>, commits: &Commits<'_>, names: &Names) -> Option<String> {
+fn invented(
+    listed: &Listed<'_>,
+    commits: &Commits<'_>,
+    Observed { history, names, .. }: Observed<'_>,
+) -> Option<Breach> {
     let Listed { key, offset, assign } = listed;
     let begun = commits
         .get(key.as_str())?
@@ -81,10 +103,11 @@ fn invented(listed: &Listed<'_>, commits: &Commits<'_>, names: &Names) -> Option
     let highest = begun.map(|commit| commit.offset).max()?;
     let offset = offset.filter(|&offset| offset > highest.saturating_add(1))?;
 
-    Some(format!(
+    let sentence = format!(
         "an offset is listed without a commit: {} listed offset {offset} of key {key}, whose highest commit was {highest}",
         names.place(assign.answered()),
-    ))
+    );
+    Some(Breach::new(sentence, &[assign], history))
 }
 
 fn commits(history: &[Invocation]) -> Commits<'_> {

@@ -44,6 +44,7 @@ fn judge_with_faults(
         .collect();
     Observed { history: &history, names: &Names::default(), faults, is_drawn: true }
         .judge(requirement)
+        .map(|breach| breach.sentence)
         .unwrap_or_default()
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::breach::Breach;
 use super::{Observed, REQUESTS_MIN};
 use crate::time::Duration;
 use crate::workbench::checker::Interval;
@@ -33,12 +34,19 @@ struct FinalRead<'a> {
     last: &'a Write<'a>,
 }
 
-pub(super) fn not_stored(test: Observed<'_>) -> Option<String> {
+pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
     let writes = writes(test.history);
     let all_writes = || writes.values().flatten();
     let writes_min = if test.is_drawn { REQUESTS_MIN } else { 1 };
     if all_writes().count() >= writes_min && all_writes().all(|write| write.transaction.answer().is_none()) {
-        return Some("writes are not stored: no transaction with a write succeeded".to_owned());
+        let first = all_writes()
+            .map(|write| write.transaction)
+            .min_by_key(|first| (first.interval.invoked, first.process))?;
+        return Some(Breach::new(
+            "writes are not stored: no transaction with a write succeeded",
+            &[first],
+            test.history,
+        ));
     }
 
     let reads =
@@ -48,15 +56,16 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<String> {
         return None;
     }
 
-    Some(format!(
+    let sentence = format!(
         "writes are not stored: {} of {} final reads miss the last write of their node; {}",
         missed.len(),
         reads.len(),
         missed[0].describe(test),
-    ))
+    );
+    Some(missed[0].breach(sentence, test))
 }
 
-pub(super) fn not_replicated(test: Observed<'_>) -> Option<String> {
+pub(super) fn not_replicated(test: Observed<'_>) -> Option<Breach> {
     let writes = writes(test.history);
     if test.history.iter().any(|transaction| reads_from_another_node(transaction, &writes)) {
         return None;
@@ -68,10 +77,11 @@ pub(super) fn not_replicated(test: Observed<'_>) -> Option<String> {
         writes.iter().all(|write| write.can_replicate(test.faults)).then_some(last)
     });
     has_enough_keys(reads.iter()).then(|| {
-        format!(
+        let sentence = format!(
             "writes are not replicated: no read returned a write of another node; {}",
             reads[0].describe(test)
-        )
+        );
+        reads[0].breach(sentence, test)
     })
 }
 
@@ -137,6 +147,10 @@ impl FinalRead<'_> {
     fn misses_last_write(&self, writes: &[Write<'_>]) -> bool {
         let shown = writes.iter().find(|write| Some(write.value) == self.value);
         shown.is_none_or(|write| write.is_before(self.last.transaction))
+    }
+
+    fn breach(&self, sentence: String, test: Observed<'_>) -> Breach {
+        Breach::new(sentence, &[self.last.transaction, self.transaction], test.history)
     }
 
     fn describe(&self, Observed { names, .. }: Observed<'_>) -> String {

@@ -38,7 +38,7 @@ impl Exchange<'_> {
     }
 
     /// The value that the service returned or stored.
-    pub(super) fn value(&self) -> Option<Value> {
+    pub(crate) fn value(&self) -> Option<Value> {
         match self.effect {
             Effect::Read => field(self.response, "value"),
             Effect::Write => field(self.request, "value"),
