@@ -137,7 +137,7 @@ pub(super) fn with_deadline<T>(
                 {
                     print_error(&format_args!("{} {text}", interrupted(signal)));
                     pass_on_signal(is_virtual, None);
-                    process::exit(NO_VERDICT.into());
+                    Running::kill_all_and_exit(|| process::exit(NO_VERDICT.into()));
                 }
             }
         });

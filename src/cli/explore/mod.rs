@@ -97,8 +97,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         }
         Ok(conclusion)
     });
-    let conclusion =
-        if interrupt::signal().is_some() { conclusion } else { program::check().and(conclusion) };
+    let conclusion = program::check().and(conclusion);
     // A failure is certain, also if a signal has ended the search.
     let failure =
         Some(junit_outcome(&conclusion)).filter(|outcome| matches!(outcome, CaseOutcome::Failed(_)));

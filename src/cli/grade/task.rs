@@ -48,7 +48,10 @@ impl Grader<'_> {
     pub(super) fn grade<'a>(&self, submission: &Submission, checked: &Checked<'a>) -> Graded<'a> {
         let Checked { task, test } = checked;
         let workload = task.workload().unwrap_or_else(|| task.name.clone());
-        let fill_in = |bin: &String| bin.replace("{name}", &task.name).replace("{workload}", &workload);
+        let fill_in = |bin: &String| {
+            bin.replace("{name}", &task.name)
+                .replace("{workload}", workload.rsplit('/').next().unwrap_or_default())
+        };
         let program = self.args.bin.as_ref().map(fill_in);
         let mut attempt =
             Attempt { grader: self, submission, program, gaps: self.line.gaps(&self.line.flags) };
@@ -82,6 +85,7 @@ impl Grader<'_> {
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
         if let Some(reason) = graded.reason().filter(|_| !has_own_report)
+            && !reason.contains(MISTAKE_START)
             && check_signal().is_ok()
             && attempt.program_path().is_ok()
         {
@@ -260,7 +264,7 @@ impl Attempt<'_> {
 
         let output = self.grader.stop.run(&mut command, timeout)?;
         if output.stdout.is_empty() {
-            adopt_mistake(&output);
+            adopt_mistake(&output, &self.submission.name);
         }
         serde_json::from_slice(&output.stdout)
             .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))
@@ -268,14 +272,14 @@ impl Attempt<'_> {
 }
 
 /// Makes the mistake of a test's workload program the error of the whole grade. The other tasks still run.
-fn adopt_mistake(output: &Output) {
+fn adopt_mistake(output: &Output, submission: &str) {
     let stderr = String::from_utf8_lossy(&output.stderr);
     let mut lines = stderr.lines();
     let problem =
         lines.find_map(|line| Some(line.split_once(": ")?.1).filter(|text| text.starts_with(MISTAKE_START)));
     if let Some(problem) = problem {
         MISTAKE.get_or_init(|| Mistake {
-            problem: problem.to_owned(),
+            problem: format!("{problem}, in a test of {submission}"),
             evidence: lines.map(|line| line.trim_start().to_owned()).collect(),
         });
     }

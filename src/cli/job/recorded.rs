@@ -44,7 +44,7 @@ pub(super) fn check(
         };
         return Err(invalid(format!(
             "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-            earlier.command(&test.to_string(), line)
+            earlier.command(&test.chain(&line.flags.only(&["-w"])).to_string(), line)
         )));
     }
 

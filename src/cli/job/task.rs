@@ -95,8 +95,10 @@ pub(super) fn select(values: &[String]) -> io::Result<Vec<&'static Task>> {
 /// Returns the only task that flags name.
 pub(super) fn of(flags: &Flags) -> io::Result<Option<Task>> {
     if let Some(rules) = flags.value("--rules") {
-        return serde_json::from_slice(rules.as_encoded_bytes())
-            .map_err(|error| invalid(format!("--rules: {error}")));
+        let task: Option<Task> = serde_json::from_slice(rules.as_encoded_bytes())
+            .map_err(|error| invalid(format!("--rules: {error}")))?;
+        // The rules can come from a report, whose flags could select a program.
+        return Ok(task.map(|task| Task { test: None, ..task }));
     }
     let Some(name) = flags.value("--task").map(|name| name.to_string_lossy().into_owned()) else {
         return Ok(None);

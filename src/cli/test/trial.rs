@@ -16,7 +16,7 @@ use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::{Results, certain};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
-use crate::workbench::{interrupt, program, report};
+use crate::workbench::{program, report};
 
 /// Time after a signal in which the check of a test has to end.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -94,7 +94,7 @@ impl Trial<'_> {
         let give_up = || Some(format!("before the verdict: the recordings are in {}", self.folder.display()));
         let check = || progress.check(&world, || Results::of_plan(&world, &self.plan));
         let results = with_deadline(self.subject.driver().is_virtual(), CHECK_TIME_MAX, give_up, check);
-        if let (Err(mistake), None) = (program::check(), interrupt::signal()) {
+        if let Err(mistake) = program::check() {
             // The test has no verdict, so it must not become the last failure.
             let _ = fs::remove_dir_all(&self.folder);
             return Err(mistake);

@@ -1,5 +1,6 @@
 //! Operations with their results.
 
+use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::fmt;
 
@@ -111,6 +112,14 @@ pub struct Invocation {
     pub is_probe: bool,
     /// Why the operation is not `ok`, if a verdict can depend on it. The [outcome](Self::outcome) has the text.
     pub(crate) error: Option<ErrorKind>,
+}
+
+/// Returns the last operation of each kind that a `"$field"` has always kept from being sent.
+pub(crate) fn never_sent(history: &[Invocation]) -> BTreeMap<&'static str, &Invocation> {
+    let unsent = history.iter().filter(|invocation| !invocation.was_sent());
+    let mut kinds: BTreeMap<_, _> = unsent.map(|invocation| (invocation.operation.f, invocation)).collect();
+    kinds.retain(|kind, _| !history.iter().any(|other| other.operation.f == *kind && other.was_sent()));
+    kinds
 }
 
 /// A reason for `fail` or `info`.

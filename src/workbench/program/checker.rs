@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
-use super::protocol::{Program, step_call};
+use super::protocol::{Program, has_ended, step_call};
 use super::requests;
 use crate::json::text::beginning;
 use crate::workbench::checker::linearizable::stepped::{Operation, Order, State, Stuck, find_order};
 use crate::workbench::checker::{Completion, Findings, Verdict, unchecked};
-use crate::workbench::history::{Invocation, Names};
+use crate::workbench::history::{Invocation, Names, Outcome, never_sent};
 use crate::workbench::text::format::{span, thousands};
 use crate::workbench::workload::{Detail, Finding, Headline, UnknownCause};
 
@@ -86,7 +86,10 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
         match find_order(&operations, &mut |operation, state| group.step(operation, state)) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
-            _ => undecided.push(group.describe_limit(key.as_deref())),
+            Order::LimitReached(furthest) if !has_ended() => {
+                undecided.push(group.describe_limit(key.as_deref(), furthest.as_ref()));
+            }
+            _ => undecided.push("the workload program has not finished its steps".to_owned()),
         }
         calls += group.calls;
     }
@@ -102,16 +105,14 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
 
 /// Describes each type of request that a `"$field"` has always kept from being sent.
 fn unsent_types(history: &[Invocation]) -> Vec<String> {
-    let mut unsent: BTreeMap<_, _> =
-        history.iter().map(|invocation| (invocation.operation.f, invocation)).collect();
-    for sent in history.iter().filter(|invocation| invocation.was_sent()) {
-        unsent.remove(sent.operation.f);
-    }
     let describe = |(kind, last): (_, &Invocation)| {
-        let reason = requests::fill(&last.operation, last.process, history).err()?;
-        Some(format!("each {kind} was {reason} in an earlier response to the same client, for the same key"))
+        let Outcome::Fail(reason) = &last.outcome else { return None };
+        let reason = reason.trim_start_matches(requests::NOT_SENT);
+        Some(format!(
+            "no {kind} was sent: {reason} in an earlier response to the same client, for the same key"
+        ))
     };
-    unsent.into_iter().filter_map(describe).collect()
+    never_sent(history).into_iter().filter_map(describe).collect()
 }
 
 /// The calls for the operations of one key.
@@ -179,7 +180,11 @@ impl Group<'_> {
         Wrong { reason: beginning(&stuck.reason, SHOWN_MAX).into_owned(), evidence, operations }
     }
 
-    fn describe_limit(&self, key: Option<&str>) -> String {
+    fn describe_limit(&self, key: Option<&str>, furthest: Option<&Stuck>) -> String {
+        let suspect = furthest
+            .map(|stuck| self.explain(stuck))
+            .map(|wrong| format!("; no tried order includes {}: {}", wrong.evidence[0], wrong.reason))
+            .unwrap_or_default();
         let which = key.map_or_else(
             || "without a key".to_owned(),
             |key| format!("on key {}", beginning(key, SHOWN_MAX)),
@@ -190,7 +195,7 @@ impl Group<'_> {
             format!("after {} calls of step", thousands(self.calls))
         };
         format!(
-            "the search for an order of the operations {which} reached its limit {limit}: use more keys, or a smaller state"
+            "the search for an order of the operations {which} reached its limit {limit}: use more keys, or a smaller state{suspect}"
         )
     }
 }

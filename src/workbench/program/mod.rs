@@ -56,7 +56,7 @@ pub(crate) fn not_named(name: impl fmt::Display) -> String {
 
 fn name_of(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    // Rules for a built-in workload go by its name, and the store has further entries beside those of workloads.
+    // Rules for a built-in workload depend on its name, and the store has further entries beside those of workloads.
     let is_taken = workload::by_name(&name).is_some()
         || workload::checkable(&[]).iter().any(|other| other.name() == name)
         || ["", "latest", "current", "submissions"].contains(&&*name);
@@ -97,8 +97,8 @@ impl Programmed for Program {
         self.generate(0, 0, &requests::node_names(settings));
     }
 
-    fn has_failed(&self) -> bool {
-        MISTAKE.get().is_some()
+    fn has_ended(&self) -> bool {
+        protocol::has_ended()
     }
 
     fn is_at(&self, path: &str) -> bool {

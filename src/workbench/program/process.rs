@@ -4,11 +4,12 @@ use std::io::{self, ErrorKind, Read, Write as _};
 use std::path::{self, Path};
 use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fmt, thread};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{Errno, ioctl_fionbio};
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::json::text::beginning;
 use crate::workbench::driver::running::Running;
@@ -173,10 +174,10 @@ impl Process {
     }
 }
 
-/// The limits of one call. A quick call reads no clock.
+/// The limits of one call.
 #[derive(Default)]
 struct Deadline {
-    started: Option<Instant>,
+    started: Option<Duration>,
     checks: u32,
     /// The CPU time of the program at the first check.
     earlier_cpu_time: Option<Duration>,
@@ -184,7 +185,8 @@ struct Deadline {
 
 impl Deadline {
     fn check(&mut self, running: &Running) -> io::Result<()> {
-        let waited = self.started.get_or_insert_with(Instant::now).elapsed();
+        let now = coarse_time();
+        let waited = now.saturating_sub(*self.started.get_or_insert(now));
         if waited < CHECK_INTERVAL * (self.checks + 1) {
             return Ok(());
         }
@@ -201,6 +203,15 @@ impl Deadline {
         };
         Err(io::Error::other(format!("it wrote no line {limit}")))
     }
+}
+
+/// A thread that traces nodes must not read a precise clock: see `tracer::ClockTrap`.
+fn coarse_time() -> Duration {
+    #[cfg(target_os = "linux")]
+    let clock = ClockId::MonotonicCoarse;
+    #[cfg(not(target_os = "linux"))]
+    let clock = ClockId::Monotonic;
+    clock_gettime(clock).try_into().unwrap_or_default()
 }
 
 /// Appends what a pipe holds. Returns `false` if the pipe is empty and closed.

@@ -14,6 +14,7 @@ use crate::json::text::beginning;
 use crate::time::Instant;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
+use crate::workbench::interrupt;
 use crate::workbench::workload::Rpc;
 
 /// The first calls of each type that run twice. One call of `generate` can give the same result by chance.
@@ -164,7 +165,7 @@ impl Program {
                 Err(problem) => self.fail(&problem, call, [labelled("result", &result)]),
             }
         };
-        if MISTAKE.get().is_some() {
+        if has_ended() {
             return None;
         }
         let (value, first) = exchange()?;
@@ -182,12 +183,21 @@ impl Program {
     }
 
     fn fail<T>(&self, problem: &str, call: &str, evidence: impl IntoIterator<Item = String>) -> Option<T> {
+        // A signal ends a slow call, and can also have reached the program.
+        if interrupt::signal().is_some() {
+            return None;
+        }
         MISTAKE.get_or_init(|| Mistake {
             problem: format!("{MISTAKE_START}{}: {problem}", self.name),
             evidence: [labelled("call", call)].into_iter().chain(evidence).collect(),
         });
         None
     }
+}
+
+/// Whether calls return `None`, after a mistake or a signal.
+pub(super) fn has_ended() -> bool {
+    MISTAKE.get().is_some() || interrupt::signal().is_some()
 }
 
 fn labelled(label: &str, text: &str) -> String {

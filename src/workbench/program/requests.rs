@@ -12,6 +12,9 @@ use crate::workbench::workload::{
     Client, Generator, GeneratorContext, MalformedReply, Reply, RequestBody, Step,
 };
 
+/// The start of the reason why an operation has sent no request.
+pub(super) const NOT_SENT: &str = "not sent: ";
+
 /// Returns `token` for the value `"$token"`.
 fn referenced_field(value: &Data) -> Option<&str> {
     value
@@ -52,7 +55,7 @@ pub(super) fn fill(
             .find_map(|earlier| earlier.answer()?.get(name))
     };
     let fields =
-        replace(&operation.value, &find).map_err(|name| format!("not sent: \"${name}\" has no value"))?;
+        replace(&operation.value, &find).map_err(|name| format!("{NOT_SENT}\"${name}\" has no value"))?;
     Ok(Operation::new(operation.f, fields))
 }
 

@@ -76,8 +76,8 @@ pub(super) fn anomaly_lines(sentences: Vec<String>, headline: Option<&Headline>)
     let mut sentences = sentences.into_iter();
     let first = sentences.next().unwrap_or_else(|| "the checker gave no reason".to_owned());
     // The sentence can start with the name of its anomaly, which the headline already has.
-    let repeated = first.split_once(": ").map(|(name, _)| name);
-    let repeated = repeated.filter(|name| headline.is_some_and(|headline| headline.sentence.ends_with(name)));
+    let mut starts = first.match_indices(": ").map(|(end, _)| &first[..end]);
+    let repeated = starts.find(|name| headline.is_some_and(|headline| headline.sentence.ends_with(name)));
     let first = match repeated.map(|name| name.len() + ": ".len()) {
         Some(start) => Line::new(Kind::Example, first).short_from(start),
         None => Line::new(if headline.is_some() { Kind::Example } else { Kind::Finding }, first),

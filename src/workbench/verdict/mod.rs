@@ -53,7 +53,7 @@ use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome, never_sent};
 use crate::workbench::workload::{
     CompletedTest, FINAL_ATTEMPTS, Finding, Workload, is_program, reads_after_probes,
 };
@@ -332,9 +332,10 @@ fn count_operations(
     settings: &Settings,
     faults: Option<&[Window]>,
 ) -> stats::Stats {
+    let never_sent = never_sent(history);
     let is_extra = |invocation: &Invocation| {
         invocation.is_probe
-            || !invocation.was_sent()
+            || !(invocation.was_sent() || never_sent.contains_key(invocation.operation.f))
             || (invocation.is_final && reads_after_probes(workload, settings))
     };
     let invocations =
@@ -352,9 +353,9 @@ fn count_operations(
     let mut stats = stats::check(&operations, settings.availability);
     if is_program(workload) {
         // A correct node can refuse each request of a type that a user has defined. Beside any success, that is only a gap.
-        stats.without_success.retain(|_, verdict| {
+        stats.without_success.retain(|kind, verdict| {
             *verdict = Verdict::Unknown;
-            stats.all.ok == 0
+            stats.all.ok == 0 || never_sent.contains_key(&**kind)
         });
         stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
         return stats;
@@ -686,7 +687,8 @@ fn unread_nodes(world: &World) -> Vec<(usize, &'static str)> {
 impl SilentNode {
     /// Returns `None` if the last operation of the node did not time out.
     fn find(node: usize, history: &[Invocation]) -> Option<Self> {
-        let newest_first = history.iter().rev().filter(|invocation| invocation.node == node);
+        let newest_first =
+            history.iter().rev().filter(|invocation| invocation.node == node && invocation.was_sent());
         let timeouts: Vec<_> = newest_first
             .take_while(|invocation| matches!(invocation.outcome, Outcome::Silence { .. }))
             .collect();

@@ -42,7 +42,9 @@ pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
     if planned_operations == 0 && plan.origin.needs_operation() {
         return None;
     }
-    if is_short && started().count() < planned_operations {
+    if (is_short && started().count() < planned_operations)
+        || !crate::workbench::history::never_sent(world.history()).is_empty()
+    {
         return Some(Gap::UnstartedOperation);
     }
     if is_short && planned_operations > 0 && !started().any(has_result) {

@@ -32,8 +32,8 @@ pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
     /// Waits until the program responds. In real time, a slow start during a test would delay the clients.
     fn await_start(&self, settings: &Settings);
 
-    /// Whether the program has made a mistake, which ends each test.
-    fn has_failed(&self) -> bool;
+    /// Whether the program gets no further calls, after a mistake or a signal.
+    fn has_ended(&self) -> bool;
 
     /// Whether the field `workload` of a plan stands for this program.
     fn is_at(&self, path: &str) -> bool;

@@ -216,11 +216,12 @@ fn a_test_that_checked_little_says_so() {
         (
             "{'type': 'get', 'token': 1}, {'type': 'put', 'token': '$tokn'}",
             2,
-            r#"each put was not sent: "$tokn" has no value"#,
+            r#"no put was sent: "$tokn" has no value"#,
         ),
     ] {
         let Some(root) = &with_program(&format!("{{'requests': [{requests}]}}"), ACCEPT) else { return };
         assert_has(&run_in(root, TEST, status), &[sentence]);
+        fs::create_dir(root.join("saved")).unwrap();
         run_in(root, &format!("{SEARCH} --time-scale 1 --strict"), 2);
     }
 }
@@ -261,7 +262,9 @@ fn a_submission_cannot_replace_the_program_of_its_suite() {
     .unwrap();
     fs::create_dir(teacher.join("class")).unwrap();
     fs::rename(student, teacher.join("class/a")).unwrap();
-    run_in(&teacher.join("class"), &format!("grade ../s.toml --submissions . {FLAGS}"), 1);
+    let output =
+        run_in(&teacher.join("class"), &format!("grade ../s.toml --submissions . --json {FLAGS}"), 1);
+    assert_has(&output, &["never"]);
     assert!(teacher.join("pids").exists() && !teacher.join("class/a/pids").exists());
 }
 

@@ -14,7 +14,7 @@ function generate({ seed, index }) {
 function step({ state, client, request, response }) {
   const last = state ?? {};
   if (request.type === "broadcast" && response) last[client] = request.message;
-  if (request.type === "read" && response && client in last && !response.messages.includes(last[client])) {
+  if (request.type === "read" && response && client in last && !response.messages?.includes(last[client])) {
     return { wrong: `${client} does not read its own message ${last[client]}` };
   }
   // Equal states need equal texts.

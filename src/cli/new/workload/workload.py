@@ -20,7 +20,7 @@ def step(call: Any) -> Any:
     last, client, request, response = call["state"] or {}, call["client"], call["request"], call["response"]
     if request["type"] == "broadcast" and response:
         last[client] = request["message"]
-    if request["type"] == "read" and response and client in last and last[client] not in response["messages"]:
+    if request["type"] == "read" and response and client in last and last[client] not in (response.get("messages") or []):
         return {"wrong": f"{client} does not read its own message {last[client]}"}
     return {"state": last}
 

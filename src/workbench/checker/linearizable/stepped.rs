@@ -29,7 +29,8 @@ pub(crate) struct Operation {
 pub(crate) enum Order {
     Found,
     Impossible(Stuck),
-    LimitReached,
+    /// With the operation that has fitted no order so far, if there is one.
+    LimitReached(Option<Stuck>),
 }
 
 /// The first operation that fits no order, and the end of one of the longest orders before it.
@@ -55,7 +56,9 @@ pub(crate) fn find_order(
     match (search.has_order(), search.model.furthest) {
         (Some(true), _) => Order::Found,
         (Some(false), Some((_, stuck))) => Order::Impossible(stuck),
-        _ => Order::LimitReached,
+        (_, furthest) => Order::LimitReached(
+            furthest.filter(|((first, ..), _)| *first >= search.first).map(|(_, stuck)| stuck),
+        ),
     }
 }
 

@@ -100,7 +100,7 @@ impl Clients {
 
         let mut obstacle = None;
         if let Some(program) = self.program {
-            if program.has_failed() {
+            if program.has_ended() {
                 self.phase = Phase::Done;
                 return;
             }
