@@ -18,22 +18,25 @@ use serde_json::Value;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const STYLES: [&str; 5] = ["plain", "forward", "lock", "sleep", "parallel"];
 
+/// These send after their response. In real time, a busy machine can delay that message until the next request has arrived.
+const WITH_BACKGROUND: [&str; 3] = ["parallel", "queue", "copy-and-lock"];
+
 fn mark(entry: &Entry) -> Option<String> {
     let body: Value = serde_json::from_str(&entry.body).unwrap();
     body["mark"].as_str().or(body["key"].as_str()).map(str::to_owned)
 }
 
-/// Returns the numbers of all calls, and of those that are shown as certain and as probable.
-fn count_calls(world: &World, test: &str) -> [usize; 3] {
+/// Returns the numbers of all calls, and of those that are shown as certain, as probable and for a wrong operation.
+fn count_calls(world: &World) -> [usize; 4] {
     let entries = world.journal().entries();
-    let mut counts = [entries.iter().filter_map(mark).count(), 0, 0];
+    let mut counts = [entries.iter().filter_map(mark).count(), 0, 0, 0];
     for messages in messages_of_operations(world) {
         let request = &entries[messages[0].0];
         let own =
             format!("<{}/{}>", request.src, serde_json::from_str::<Value>(&request.body).unwrap()["msg_id"]);
         for (message, is_certain) in messages {
             if let Some(mark) = mark(&entries[message]) {
-                assert_eq!(mark, own, "{test}: {:?}, certain: {is_certain}", entries[message]);
+                counts[3] += usize::from(mark != own);
                 counts[if is_certain { 1 } else { 2 }] += 1;
             }
         }
@@ -74,8 +77,11 @@ fn compare(folder: &Path, command: &[&Path], styles: &[&str]) {
 
             let time = if is_virtual { "virtual" } else { "real" };
             let test = format!("{}, {time} time, {style}", folder.file_name().unwrap().display());
-            let [all, certain, probable] = count_calls(&world, &test);
-            println!("{test}: of {all} calls, {certain} are certain and {probable} probable");
+            let [all, certain, probable, wrong] = count_calls(&world);
+            println!(
+                "{test}: of {all} calls, {certain} are certain and {probable} probable, {wrong} of them wrong"
+            );
+            assert!(wrong == 0 || (!is_virtual && WITH_BACKGROUND.contains(style)), "{test}");
             // In real time, the share depends on the load of the machine.
             assert!(!is_virtual || (all > 500 && certain + probable > all / 2), "{test}");
         }

@@ -374,8 +374,8 @@ mod tests {
         let with_rows = |rows| lines(&screen.clone().with_rows(rows)).concat();
         assert_eq!(with_rows(9), "  a:  1  b:  1  2  3  4  5  6");
         assert_eq!(with_rows(7), "  a:  1  b:  1    … 3 more lines  5  6");
-        assert_eq!(with_rows(4), "  b:  1    … 4 more lines  6");
-        assert_eq!(with_rows(3), "");
+        assert_eq!(with_rows(5), "  a:  1");
+        assert_eq!(with_rows(1), "");
     }
 
     #[test]

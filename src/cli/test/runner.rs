@@ -104,9 +104,9 @@ impl<'a> Runner<'a> {
     fn threads_for(&self, job: &Job<'_>) -> usize {
         let logging = &self.args.job.logging;
         let prints_events = logging.log_stderr || logging.messages() != Logging::default();
+        // Only a traced test can be stopped when it becomes needless: a simulated handler can loop.
         if self.args.task.is_empty()
-            // Nothing can stop a needless test whose simulated handler loops.
-|| job.program.driver() != Driver::Traced
+            || job.program.driver() != Driver::Traced
             || prints_events
             || self.so_far.has_reached_machine
         {

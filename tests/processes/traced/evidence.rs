@@ -46,7 +46,7 @@ fn each_output_follows_a_forwarded_request_to_the_last_write_and_a_late_response
         r#"-> n1 echo echo="b""#,
         "n1 -> n0 echo",
         r#"n0 -> lin-kv read key="last" => read_ok value=7"#,
-        "last write: this value, acknowledged after its echo_ok, by n0 for operation 0 (echo)",
+        "last write: this value, still unconfirmed at its echo_ok, by n0 for operation 0 (echo)",
         "n0 -> lin-kv write",
         "(after n0 sent echo_ok) write_ok",
     ];

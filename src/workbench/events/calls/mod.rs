@@ -15,7 +15,7 @@ use crate::workbench::checker::question::Question;
 use crate::workbench::history::Invocation;
 use crate::workbench::verdict::focus::Focus;
 use crate::workbench::verdict::{Reason, Results};
-use crate::workbench::world::World;
+use crate::workbench::world::{World, is_served};
 
 /// Maximum operations of one failure.
 const OPERATIONS_MAX: usize = 3;
@@ -76,7 +76,14 @@ fn wrong_operations(world: &World, results: &Results) -> BTreeSet<usize> {
             .rposition(|invocation| invocation.operation.f == kind && has_failed(invocation))
             .into_iter()
             .collect(),
-        Some(Reason::Unavailable) => history.iter().position(has_failed).into_iter().collect(),
+        Some(Reason::Unavailable) => {
+            // An error about the data, such as a missing key, is a right response.
+            let failed = history
+                .iter()
+                .enumerate()
+                .filter(|(_, one)| has_failed(one) && one.was_sent() && !one.is_final);
+            failed.max_by_key(|(_, one)| !is_served(one)).map(|(index, _)| index).into_iter().collect()
+        }
         Some(Reason::Unmet(..)) => results.unmet_operations.iter().copied().collect(),
         Some(Reason::NoRecovery) => world.refusals().iter().copied().take(1).collect(),
         _ => BTreeSet::new(),

@@ -18,8 +18,8 @@ use crate::workbench::world::World;
 const MESSAGES_MAX: usize = 40;
 
 /// Maximum characters of a body, and of one of its values. A longer value keeps both ends, because lists grow at their end.
-const BODY_MAX: usize = 300;
-const VALUE_MAX: usize = 100;
+const BODY_MAX: usize = 600;
+const VALUE_MAX: usize = 240;
 
 /// A call and its response share a line if it has at most this length, and so fits a terminal.
 const JOINED_MAX: usize = 74;
@@ -201,12 +201,12 @@ impl<'a> Messages<'a> {
         let Entry { src, .. } = write.request;
         let late = self
             .earlier_response(index(write.request))
-            .map(|kind| format!(", acknowledged after its {kind},"))
+            .map(|kind| format!(", still unconfirmed at its {kind},"))
             .unwrap_or_default();
         Some(format!("  last write: {value}{late} by {src}{operation} at {}", Seconds(write.response.sent)))
     }
 
-    /// Counts the messages without an owner that a node sent between its first request of the operation and its last response.
+    /// Counts the messages without an owner that a node sent while it worked for the operation.
     fn count_unassigned(&self, shown: &[Shown], end: Instant) -> usize {
         let mut spans = BTreeMap::new();
         for &Shown { message, .. } in shown {
@@ -216,6 +216,14 @@ impl<'a> Messages<'a> {
                 let responded = response.map_or(end, |response| self.entries[response].sent.min(end));
                 let (from, to) = spans.entry(self.entries[message].dest).or_insert((arrived, responded));
                 (*from, *to) = (arrived.min(*from), responded.max(*to));
+            }
+        }
+        // A call without `await` ends after the response, and its task goes on from there.
+        for result in
+            shown.iter().filter(|shown| shown.call.is_some()).map(|shown| &self.entries[shown.message])
+        {
+            if let (Some((_, to)), Some(arrived)) = (spans.get_mut(&result.dest), arrival(result)) {
+                *to = arrived.max(*to);
             }
         }
         let unassigned =
