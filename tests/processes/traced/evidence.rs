@@ -171,9 +171,12 @@ fn a_handler_in_go_can_wait_for_a_goroutine_that_calls() {
     edit("n/messenger.toml", "go build", "go build -race");
     let statements = r#"case "echo":
         done := make(chan error)
-        go func() { done <- KV("lin-kv").write(0, 0) }()
-        go KV("lin-kv").write(1, 1)
+        go func() { done <- KV("lin-kv").write(0, random.Int()) }()
+        go KV("lin-kv").write(1, random.Int())
         if err := <-done; err != nil { return err }
+        go func() { _, err := node.call(node.id, Body{"type": "read"}, time.Second); done <- err }()
+        var err error
+        if node.wait(func() { node.sleep(1); err = <-done }); err != nil { return err }
         node.sleep(time.Second)"#;
     edit("n/main.go", "case \"echo\":", statements);
     run_in(

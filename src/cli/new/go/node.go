@@ -1,6 +1,6 @@
 // Messages, calls, timers and services. Your code is in main.go.
 //
-// Handlers and timers run one at a time, with the node's mutex: others run only during a call or a sleep.
+// Handlers and timers run one at a time, with the node's mutex: others run only during a call, a sleep or a wait.
 // Any goroutine can send and call. One that `go` starts lacks that mutex, so its data needs a lock of your own.
 
 package main
@@ -17,6 +17,7 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"time"
 )
@@ -99,7 +100,19 @@ type Node struct {
 	reported    map[string]string    // the last value of each key of the state, as JSON
 }
 
-var random = rand.New(rand.NewSource(time.Now().UnixNano()))
+var random = rand.New(&sharedSource{Source: rand.NewSource(time.Now().UnixNano())})
+
+// sharedSource lets any goroutine draw random numbers.
+type sharedSource struct {
+	rand.Source
+	mutex sync.Mutex
+}
+
+func (s *sharedSource) Int63() int64 {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.Source.Int63()
+}
 
 // Calls have a random start: after a restart, a late response to the killed process must not match a new call.
 var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Message{}, reported: map[string]string{}}
@@ -165,11 +178,19 @@ func (n *Node) endCall(msgID int) chan Message {
 }
 
 func (n *Node) sleep(duration time.Duration) {
+	n.wait(func() { time.Sleep(duration) })
+}
+
+// wait lets other handlers run while the function blocks: node.wait(group.Wait), or node.wait(lock.Lock).
+func (n *Node) wait(block func()) {
 	if holdsMutex() {
 		n.mutex.Unlock()
 		defer n.mutex.Lock()
 	}
-	time.Sleep(duration)
+	// In its own goroutine, the function can call and sleep too.
+	done := make(chan struct{})
+	go func() { block(); close(done) }()
+	<-done
 }
 
 // holdsMutex reports whether this goroutine is a handler or a timer. Go has no ids of goroutines, but only these run in attempt.
@@ -210,7 +231,12 @@ func (n *Node) state(keysAndValues ...any) {
 
 // agree fails the test if any node reports another value for the key. See `messenger help agree`.
 func (n *Node) agree(key string, value any) {
-	fmt.Fprintf(os.Stderr, "agree! %s: %s\n", key, encode(value))
+	text := string(encode(value))
+	// JSON lacks the fields in lower case. The plain text has them, but prints a pointer as its address.
+	if plain := fmt.Sprintf("%+v", value); strings.Contains(text, "{}") && !strings.Contains(plain, "0x") {
+		text = plain
+	}
+	fmt.Fprintf(os.Stderr, "agree! %s: %s\n", strings.ReplaceAll(key, ": ", " "), text)
 }
 
 // spawn runs the function in the background. Unlike `go`, it takes the mutex.

@@ -34,7 +34,7 @@ const node = {
 
   // Fails the test if any node reports another value for the key. See `messenger help agree`.
   agree(key, value) {
-    console.error(`agree! ${key}: ${canonical(value)}`);
+    console.error(`agree! ${String(key).split(": ").join(" ")}: ${canonical(value)}`);
   },
 };
 

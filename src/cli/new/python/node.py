@@ -6,6 +6,7 @@ All code runs on one thread: other handlers and timers run only at an `await`.
 """
 
 import asyncio
+import collections.abc
 import inspect
 import itertools
 import json
@@ -33,9 +34,9 @@ def canonical(value):
     """Returns the same text for equal values, in any order of their dicts and sets."""
     if isinstance(value, dict):
         return "{" + ", ".join(sorted(f"{canonical(str(key))}: {canonical(item)}" for key, item in value.items())) + "}"
-    if isinstance(value, (list, tuple, set, frozenset)):
+    if isinstance(value, (list, tuple, collections.deque, collections.abc.Set)):
         items = map(canonical, value)
-        return "[" + ", ".join(items if isinstance(value, (list, tuple)) else sorted(items)) + "]"
+        return "[" + ", ".join(sorted(items) if isinstance(value, collections.abc.Set) else items) + "]"
     if hasattr(value, "__dataclass_fields__") or type(value).__repr__ is object.__repr__:
         return canonical({name: getattr(value, name) for name in getattr(value, "__slots__", None) or vars(value)})
     return as_json(value)
@@ -105,7 +106,7 @@ class Node:
 
     def agree(self, key, value):
         """Fails the test if any node reports another value for the key. See `messenger help agree`."""
-        log(f"agree! {key}: {canonical(value)}")
+        log(f"agree! {str(key).replace(': ', ' ')}: {canonical(value)}")
 
     def spawn(self, function, *args):
         """Runs a `def` or an `async def` in the background."""
