@@ -11,7 +11,9 @@ def generate(call: Any) -> Any:
     rng, key = random.Random(call["seed"]), call["index"] // 16
     if rng.random() < 0.1:
         return {"requests": [{"type": rng.choice(["add_member", "remove_member"])}]}
-    return {"requests": [rng.choice([{"type": "write", "key": key, "value": call["index"]}, {"type": "read", "key": key}])]}
+    # An error gets no step, so the read of a lost key has to succeed, with its default.
+    write, read = {"type": "write", "key": key, "value": call["index"]}, {"type": "read", "key": key, "default": None}
+    return {"requests": [rng.choice([write, read])]}
 
 
 def step(call: Any) -> Any:

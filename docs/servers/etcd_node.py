@@ -56,7 +56,9 @@ def translate(address: str, request: Body) -> Body:
         return {} if result.get("succeeded") else error(OTHER_VALUE, "the key has another value")
 
     found = call(address, "kv/range", {"key": key, "serializable": SERIALIZABLE in sys.argv}).get("kvs")
-    return {"value": json.loads(b64decode(found[0]["value"]))} if found else error(NO_SUCH_KEY, "no such key")
+    if found:
+        return {"value": json.loads(b64decode(found[0]["value"]))}
+    return {"value": request["default"]} if "default" in request else error(NO_SUCH_KEY, "no such key")
 
 
 def change_members(address: str, is_added: bool) -> Body:

@@ -144,7 +144,7 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     let folder = args.folder.as_deref().unwrap_or(Path::new("."));
     let is_existing = args.workload && (args.folder.is_none() || folder.join(PROJECT_FILE).exists());
     if !is_existing {
-        create_node(folder, args.lang.unwrap_or_default(), args.path.as_deref())?;
+        create_node(folder, args.lang.unwrap_or_default(), args)?;
     }
     if args.workload {
         workload::add(folder, args.lang)?;
@@ -152,9 +152,9 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     Ok(())
 }
 
-fn create_node(folder: &Path, lang: Language, path: Option<&Path>) -> io::Result<()> {
+fn create_node(folder: &Path, lang: Language, args: &NewArgs) -> io::Result<()> {
     let name = program_name(folder, lang)?;
-    let source = dependency_source(path, lang)?;
+    let source = dependency_source(args.path.as_deref(), lang)?;
     let has_files = fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
     if has_files || folder.is_file() {
         return Err(invalid(format!(
@@ -187,7 +187,12 @@ fn create_node(folder: &Path, lang: Language, path: Option<&Path>) -> io::Result
     write(&folder.join(".gitignore"), &fill(template.ignored))?;
     write(&folder.join("README.md"), &fill(&template.readme()))?;
 
-    print(template.instructions(folder).replace("{name}", &name).as_bytes())
+    let commands = if args.workload {
+        "\n".to_owned()
+    } else {
+        format!("  messenger test --task 1\n\nTo measure its throughput:\n  {}\n", template.bench)
+    };
+    print((template.instructions(folder) + &commands).replace("{name}", &name).as_bytes())
 }
 
 /// What the project file is for.
@@ -235,9 +240,6 @@ impl Template {
         }
 
         let _ = writeln!(text, "\nNext:\n  cd {}", quoted(folder.as_os_str()));
-        text += "  messenger test --task 1\n";
-
-        let _ = writeln!(text, "\nTo measure its throughput:\n  {}", self.bench);
         text
     }
 }

@@ -331,7 +331,7 @@ fn the_first_screen_has_the_headline_the_cause_and_the_picture() {
         own::simulate_planted(&mut world);
         world
     };
-    for world in [planted(&LinKv), planted(&Broadcast), lost_message(), write_skew()] {
+    for world in [planted(&LinKv), planted(&Broadcast)].into_iter().chain([lost_message(), write_skew()]) {
         let Some(page) = Page::of("first-screen", &world) else { return };
         page.check(
             "await checkFirstScreen(1440, 900);

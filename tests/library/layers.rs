@@ -264,9 +264,12 @@ fn only_the_shells_need_unix() {
     ];
     let driver = driver.map(|file| format!("workbench::driver::{file}"));
     let bench = ["flamegraph::perf", "process", "usage"].map(|file| format!("workbench::bench::{file}"));
-    let shells =
-        [&["cli", "reactor", "store::mark", "workbench::tracer"].map(str::to_owned), &driver[..], &bench[..]]
-            .concat();
+    let shells = [
+        &["cli", "reactor", "store::mark", "workbench::program", "workbench::tracer"].map(str::to_owned),
+        &driver[..],
+        &bench[..],
+    ]
+    .concat();
     let found: Vec<_> =
         files.iter().filter(|(_, text)| needs_unix(text)).map(|(module, _)| &**module).collect();
     assert!(found.len() > 3, "too few files were found");

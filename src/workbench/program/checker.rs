@@ -241,7 +241,7 @@ impl Finding for Checked {
 
     fn first_witnesses(&self, history: &[Invocation]) -> Vec<usize> {
         // The summary is about the witness that ends last, which has to be the wrong one.
-        let mut witnesses: Vec<_> = self.offending(history).into_iter().take(2).collect();
+        let mut witnesses: Vec<_> = self.offending(history).into_iter().take(3).collect();
         let end = witnesses.first().map(|&wrong| history[wrong].interval.completed);
         witnesses.retain(|&index| Some(history[index].interval.completed) <= end);
         witnesses

@@ -24,9 +24,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 const LINE_MEBIBYTES_MAX: usize = 16;
 
-/// The end of stderr that is kept, and the lines of it that an error shows.
+/// The end of stderr that is kept, and the lines of it that an error shows. An exception of Node.js has about 17.
 const STDERR_BYTES_MAX: usize = 8 << 10;
-const STDERR_LINES_MAX: usize = 10;
+const STDERR_LINES_MAX: usize = 20;
 
 /// Maximum characters of a call or a result in an error.
 pub(super) const SHOWN_MAX: usize = 1_000;

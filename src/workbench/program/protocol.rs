@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use serde_json::json;
@@ -185,6 +185,7 @@ impl Program {
     fn fail<T>(&self, problem: &str, call: &str, evidence: impl IntoIterator<Item = String>) -> Option<T> {
         // A signal ends a slow call, and can also have reached the program.
         if interrupt::signal().is_some() {
+            IS_INTERRUPTED.store(true, Ordering::Relaxed);
             return None;
         }
         MISTAKE.get_or_init(|| Mistake {
@@ -195,9 +196,12 @@ impl Program {
     }
 }
 
-/// Whether calls return `None`, after a mistake or a signal.
+/// Whether a signal has ended a call. Quick calls go on, so an interrupted test still gets its check.
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Whether calls return `None`, after a mistake or an interrupted call.
 pub(super) fn has_ended() -> bool {
-    MISTAKE.get().is_some() || interrupt::signal().is_some()
+    MISTAKE.get().is_some() || IS_INTERRUPTED.load(Ordering::Relaxed)
 }
 
 fn labelled(label: &str, text: &str) -> String {

@@ -41,26 +41,29 @@ fn replace<'a, 'b>(value: &'a Data, find: &impl Fn(&str) -> Option<&'b Data>) ->
 }
 
 /// Replaces each `"$field"` by that field of the last response with it, for the same client and key.
-pub(super) fn fill(
+pub(super) fn fill<'a>(
     operation: &Operation,
     process: usize,
-    history: &[Invocation],
+    history: &'a [Invocation],
 ) -> Result<Operation, Box<str>> {
-    let key = operation.value.get("key");
+    let own = history.iter().rev().filter(|earlier| earlier.process == process);
+    let written = operation.value.get("key");
     // A key such as `"$id"` comes from the response to a request without that key.
-    let has_open_key = key.and_then(referenced_field).is_some();
-    let find = |name: &str| {
-        let own = history.iter().rev().filter(|earlier| earlier.process == process);
-        own.filter(|earlier| has_open_key || earlier.operation.value.get("key") == key)
-            .find_map(|earlier| earlier.answer()?.get(name))
+    let key_field = written.and_then(referenced_field);
+    let given_key = |earlier: &'a Invocation| earlier.answer()?.get(key_field?);
+    let key = if key_field.is_some() { own.clone().find_map(given_key) } else { written };
+    let has_key = |earlier: &&'a Invocation| {
+        earlier.operation.value.get("key") == key
+            || given_key(earlier).is_some_and(|given| Some(given) == key)
     };
+    let find = |name: &str| own.clone().filter(has_key).find_map(|earlier| earlier.answer()?.get(name));
     let fields =
         replace(&operation.value, &find).map_err(|name| format!("{NOT_SENT}\"${name}\" has no value"))?;
     Ok(Operation::new(operation.f, fields))
 }
 
 pub(super) fn node_names(settings: &Settings) -> Vec<String> {
-    settings.node_numbers().map(|node| format!("n{node}")).collect()
+    settings.node_numbers().map(|node| settings.node_name(node)).collect()
 }
 
 /// Gives each worker the requests of one list after another.

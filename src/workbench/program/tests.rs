@@ -106,3 +106,19 @@ fn a_key_is_unknown_above_the_limit_of_calls() {
         finding.explain()[0].contains("on key 7 reached its limit after 20,000 calls of step: use more keys")
     );
 }
+
+#[test]
+fn a_field_comes_from_the_key_that_a_response_has_given() {
+    let response = |name: &str, value: i64| Outcome::Ok(Data::Map(vec![(name.into(), value.into())]));
+    let history = [
+        invocation(&[], 0, 1, response("id", 1)),
+        invocation(&[("key", 1)], 2, 3, response("token", 7)),
+        invocation(&[], 4, 5, response("id", 2)),
+    ];
+    let put = Operation::new(
+        "put",
+        Data::Map(vec![("key".into(), "$id".into()), ("token".into(), "$token".into())]),
+    );
+    assert_eq!(requests::fill(&put, 0, &history[..2]).unwrap().value.get("token"), Some(&7_i64.into()));
+    assert!(requests::fill(&put, 0, &history).is_err());
+}

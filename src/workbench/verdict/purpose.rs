@@ -42,8 +42,13 @@ pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
     if planned_operations == 0 && plan.origin.needs_operation() {
         return None;
     }
+    // A right fix can refuse the request whose response had the value of a `"$field"`.
+    let follows_result = |unsent: &&Invocation| {
+        let mut sent = started().filter(|other| other.process == unsent.process && other.was_sent());
+        sent.rfind(|other| other.interval.invoked <= unsent.interval.invoked).is_some_and(has_result)
+    };
     if (is_short && started().count() < planned_operations)
-        || !crate::workbench::history::never_sent(world.history()).is_empty()
+        || !crate::workbench::history::never_sent(world.history()).values().all(follows_result)
     {
         return Some(Gap::UnstartedOperation);
     }

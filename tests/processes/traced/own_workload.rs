@@ -285,3 +285,35 @@ fn one_job_and_two_give_equal_results() {
     });
     assert_eq!((one.len(), &one), (5, &two));
 }
+
+#[test]
+fn generate_gets_the_names_of_the_nodes() {
+    let generate = "{'requests': [{'type': '-'.join(call['nodes'])}]}";
+    let Some(root) = &with_program(generate, ACCEPT) else { return };
+    assert_has(&run_in(root, &TEST.replace("--node-count 1", "--nodes a,b"), 0), &["steps: a-b "]);
+}
+
+#[test]
+fn an_interrupted_test_keeps_its_finding() {
+    let generate = format!("(call['index'] < 20 or open('far', 'w')) and {GET}");
+    let Some(root) = &with_program(&generate, "{'wrong': 'never right'}") else { return };
+    let mut command =
+        messenger(&TEST.replace("2 --seed 1 --sim", "600 --rate 50").split(' ').collect::<Vec<_>>());
+    let test = command.current_dir(root).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    wait_until(|| root.join("far").exists());
+    kill(test.id(), "TERM");
+    assert_has(&String::from_utf8_lossy(&test.wait_with_output().unwrap().stdout), &["never right"]);
+    assert_no_process(root);
+}
+
+#[test]
+fn an_unsent_request_of_a_plan_is_a_gap_unless_it_follows_a_right_refusal() {
+    let Some(root) = &with_program(GET, ACCEPT) else { return };
+    let plan = r#"{"workload": "./w.py", "nodes": 1, "time_limit": "1s", "operations": [
+        {"at": "0s", "worker": 0, "f": "get", "value": {}}, {"at": "0.1s", "worker": 0, "f": "get", "value": {"code": CODE}},
+        {"at": "0.2s", "worker": 0, "f": "put", "value": {"token": "$token"}}]}"#;
+    for (code, status) in [("22", 0), ("11", 2)] {
+        fs::write(root.join("plan.json"), plan.replace("CODE", code)).unwrap();
+        run_in(root, &format!("test --strict --plan plan.json -w ./w.py {FLAGS}"), status);
+    }
+}

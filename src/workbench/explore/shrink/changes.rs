@@ -151,7 +151,8 @@ pub(crate) fn without_node(plan: &Plan, index: usize) -> Option<Plan> {
     });
 
     // A request of a workload program can name a node, as a change of members does. That name has to keep its meaning.
-    let moved: Vec<_> = (index..nodes).map(|moved| format!("\"n{}\"", first_node + moved)).collect();
+    let moved: Vec<_> =
+        (index..nodes).map(|moved| format!("\"{}\"", plan.settings.node_name(first_node + moved))).collect();
     let mut requests = plan.operations.iter().flatten().map(|planned| planned.operation.value.to_string());
     if is_program(plan.workload) && requests.any(|request| moved.iter().any(|name| request.contains(name))) {
         return None;
