@@ -29,7 +29,6 @@ use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{Report, origin, write_recordings};
 use crate::workbench::text::format::Seconds;
 use crate::workbench::verdict::gap::Gaps;
-use crate::workbench::verdict::line::{Kind, Line};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -173,7 +172,7 @@ impl<'a> Output<'a> {
         self.store.publish(&folder);
         if outcome.verdict == Status::Invalid {
             *self.help.lock().expect("no thread panicked") =
-                outcome.lines.of_kind(Kind::Help).next().map(Line::full);
+                outcome.lines.leads().reduce(|text, line| format!("{text}\n{line}"));
         }
 
         let program = self.program.own.command();

@@ -8,7 +8,7 @@ use crate::workbench::report::junit::{self, Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gaps;
-use crate::workbench::verdict::line::{Kind, Line};
+use crate::workbench::verdict::line::Line;
 
 pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
     fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
@@ -39,7 +39,7 @@ pub(in crate::cli) fn outcome(ended: &Outcome, footer: Option<String>) -> CaseOu
         || reasons.cloned().collect(),
         |reason| [reason].into_iter().chain(ended.lines.of_limits().map(Line::full)).collect(),
     );
-    let lines = reasons.into_iter().chain(ended.lines.of_kind(Kind::Help).map(Line::full)).chain(footer);
+    let lines = reasons.into_iter().chain(ended.lines.leads()).chain(footer);
     let text = lines.collect::<Vec<_>>().join("\n");
     match ended.verdict {
         _ if ended.is_passed() => CaseOutcome::Passed,

@@ -146,7 +146,8 @@ impl Graded<'_> {
         let mut printed = self.details();
         for line in self.lines().0.iter().filter(|line| line.kind != Kind::Stderr) {
             let mut earlier = self.reason().into_iter().chain(printed.iter().map(String::as_str));
-            if !earlier.any(|text| text.contains(line.short())) {
+            // A retry repeats a line.
+            if line.kind == Kind::Call || !earlier.any(|text| text.contains(line.short())) {
                 printed.push(line.full());
             }
         }

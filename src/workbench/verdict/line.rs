@@ -141,6 +141,12 @@ impl Lines {
         self.of_kind(Kind::Cause).chain(self.of_kind(Kind::Hop))
     }
 
+    /// Returns what leads from a finding to its cause: the messages of the wrong operations, and the help.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn leads(&self) -> impl Iterator<Item = String> {
+        self.of_operations().flatten().chain(self.of_kind(Kind::Help)).map(Line::full)
+    }
+
     /// Returns the title and the messages of each wrong operation.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn of_operations(&self) -> impl Iterator<Item = &[Line]> {

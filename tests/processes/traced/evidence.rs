@@ -80,7 +80,9 @@ async def on_generate(request):
 fn an_error_that_reaches_the_client_is_shown_in_place_of_advice() {
     let code = "async def on_generate(request): await kv.cas('next', 0, 1)";
     let Some(root) = &with_handlers(code) else { return };
-    let output = run_in(root, &format!("{TEST} -w unique-ids --node-count 1 --availability total"), 1);
+    let output =
+        run_in(root, &format!("{TEST} -w unique-ids --node-count 1 --availability total --junit j.xml"), 1);
+    assert!(fs::read_to_string(root.join("j.xml")).unwrap().contains("lin-kv cas"));
     assert_in_order(&output, &["n0 -> lin-kv cas", "error code=20", "n0 -> c", "error code=20", "--moment"]);
     assert!(!output.contains("help: "), "{output}");
     run_in(root, "logs --moment", 0);
@@ -166,7 +168,7 @@ fn a_handler_in_go_can_wait_for_a_goroutine_that_calls() {
     let (root, Some(_)) = (&numbered_folder(), installed(&["go"])) else { return };
     run_in(root, "new n --lang go", 0);
     let edit = |file: &str, old, new| {
-        fs::write(root.join(file), fs::read_to_string(root.join(file)).unwrap().replace(old, new)).unwrap()
+        fs::write(root.join(file), fs::read_to_string(root.join(file)).unwrap().replace(old, new)).unwrap();
     };
     edit("n/messenger.toml", "go build", "go build -race");
     let statements = r#"case "echo":

@@ -318,14 +318,14 @@ fn the_spelling_of_a_missing_folder_changes_no_status() {
 }
 
 #[test]
-fn the_json_and_the_page_of_a_grade_have_the_finding_and_the_next_step() {
+fn the_json_and_the_page_of_a_grade_have_the_finding_and_its_messages() {
     let Some(root) = &prepare() else { return };
     write_suite(root, "test = '-w broadcast --node-count 1 --time-limit 9'");
     let json: Value = serde_json::from_str(&stdout(root, &format!("{CLASS} {BIN}"), "--json", 1)).unwrap();
     let lines = json["submissions"][0]["tasks"][0]["lines"].as_array().unwrap();
     let page = fs::read_to_string(root.join("store/grades.html")).unwrap();
-    for kind in ["finding", "help"] {
+    for kind in ["finding", "operation", "call"] {
         let line = lines.iter().find(|line| line["kind"] == kind).unwrap();
-        assert!(page.contains(line["text"].as_str().unwrap()), "{line}");
+        assert!(page.contains(&line["text"].as_str().unwrap().replace('>', "&gt;")), "{line}");
     }
 }

@@ -237,7 +237,7 @@ fn a_stale_read_in_a_test_and_in_its_history() {
     let Some(folder) = with_node() else { return };
     let parts = |help| ["INVALID", "not linearizable", help];
     let words = format!("test -w lin-kv {SHORT} --rate 20 --concurrency 2n -- local-read");
-    assert_screen(&folder, "stale-read", &words, 1, &parts("messages of operation"));
+    assert_screen(&folder, "stale-read", &words, 1, &parts("help: read the events"));
     assert_screen(
         &folder,
         "check",

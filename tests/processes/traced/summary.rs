@@ -437,14 +437,15 @@ fn the_value_of_a_failed_write_is_no_reason_to_compare_logs() {
 values = {}
 def handle(message, body):
     if body["type"] == "ping": return
-    send(me, type="ping")
+    send("n1", type="ping")
     if body["type"] == "read": return reply(message, value=values.get(body["key"], WRONG))
     if body["type"] == "write" and WRONG is None: values[body["key"]] = body["value"]
     send(message["src"], type="error", code=11, in_reply_to=body["msg_id"])
 "#;
     for (wrong, compares_logs) in [("None", false), ("99", true)] {
         let Some(project) = Project::new("failed-write", &NODE.replace("WRONG", wrong)) else { return };
-        let output = project.test_node("-w lin-kv --node-count 1 --concurrency 2 --time-limit 4", 1);
+        let output =
+            project.test_node("-w lin-kv --node-count 2 --concurrency 4 --time-limit 4 --rate 50", 1);
         assert!(output.contains("not linearizable"), "{output}");
         assert_eq!(output.contains("`agree!`"), compares_logs, "{output}");
     }
