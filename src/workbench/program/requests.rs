@@ -115,12 +115,18 @@ impl Generator for Lists {
     }
 
     /// The types take turns, because a node that works can refuse one of them for ever, such as that for a held lock.
+    /// Every second round has new requests, because it can also refuse each repetition, such as that of a removal.
     fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
-        let candidates = self.last_requests.range((has_success, "")..);
-        let request = candidates.cycle().nth(self.probe_counts[worker]).map(|(_, request)| request.clone());
+        let earlier: Vec<_> =
+            self.last_requests.range((has_success, "")..).map(|(_, request)| request.clone()).collect();
+        let count = self.probe_counts[worker];
         self.probe_counts[worker] += 1;
-        request.unwrap_or_else(|| self.next(worker, cx))
+        let Some(round) = count.checked_div(earlier.len()) else { return self.next(worker, cx) };
+
+        let new = (round % 2 == 1).then(|| self.next(worker, cx));
+        let needs_no_response = |request: &Operation| replace(&request.value, &|_| None).is_ok();
+        new.filter(needs_no_response).unwrap_or_else(|| earlier[count % earlier.len()].clone())
     }
 }
 

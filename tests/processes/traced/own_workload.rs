@@ -317,3 +317,20 @@ fn an_unsent_request_of_a_plan_is_a_gap_unless_it_follows_a_right_refusal() {
         run_in(root, &format!("test --strict --plan plan.json -w ./w.py {FLAGS}"), status);
     }
 }
+
+#[test]
+fn a_node_that_refuses_only_repeated_requests_has_recovered() {
+    let generate = "{'requests': [{'type': 'remove', 'id': call['index']}, {'type': 'never', 'code': 11}]}";
+    for (refuses, status) in
+        [("body['id'] in seen", 0), ("len(set(seen)) < len(seen) or body['id'] in seen", 1)]
+    {
+        let Some(root) = &with_program(generate, ACCEPT) else { return };
+        let check = format!(
+            "    if 'id' in body and ({refuses}): body['code'] = 13\n    if 'id' in body: seen.append(body['id'])\n"
+        );
+        let node = MIRROR.replace("    body.update", &format!("{check}    body.update"));
+        python(&root.join("node.py"), &format!("\nseen = []{node}"));
+        let output = run_in(root, &SEARCH.replace("none", "pause --shrink 0"), status);
+        assert_eq!(output.contains("did not recover"), status == 1, "{output}");
+    }
+}

@@ -92,7 +92,9 @@ impl Clients {
             // A node that has never served such a request has nothing to recover. Other checks report it.
             let has_served_earlier = self.operations.history.iter().any(|earlier| {
                 let is_by_node = earlier.node == probe.node || self.workload.may_need_a_leader();
-                is_by_node && earlier.operation.f == probe.operation.f && is_served(earlier)
+                // The probes of a workload program have all types, and one success is enough.
+                let is_alike = self.program.is_some() || earlier.operation.f == probe.operation.f;
+                is_by_node && is_alike && is_served(earlier)
             });
             let is_excused = !has_timed_out && (refers_to_leader || !has_served_earlier);
             let is_late = probe.interval.invoked - progress.started >= timeout;
