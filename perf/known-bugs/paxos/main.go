@@ -4,13 +4,14 @@ package main
 import (
 	"math/rand"
 
-	node "knownbugs/replica"
+	"knownbugs/node"
+	"knownbugs/replica"
 )
 
 type vote struct {
-	Slot    int          `json:"slot"`
-	Ballot  int          `json:"ballot"`
-	Command node.Command `json:"command"`
+	Slot    int             `json:"slot"`
+	Ballot  int             `json:"ballot"`
+	Command replica.Command `json:"command"`
 }
 
 // rpc is any message between nodes, and a record on disk. Applied counts the slots that the sender has applied.
@@ -35,20 +36,20 @@ var (
 	waiting             = map[int]node.Message{}
 )
 
-func main() { node.Run(start, handle) }
+func main() { replica.Run(start, handle) }
 
 func start() {
-	for _, r := range node.Load[rpc]() {
+	for _, r := range replica.Load[rpc]() {
 		if r.Type != "prepare" || !node.Bug("promise-not-saved") {
 			store(r)
 		}
 	}
 	resetTimer()
-	node.Every(100, tick)
+	replica.Every(100, tick)
 }
 
 func resetTimer() { ticks = 4 + rand.Intn(5) }
-func show()       { node.State("role=%s promised=%d applied=%d", role, promised, len(chosen)) }
+func show()       { replica.State("role=%s promised=%d applied=%d", role, promised, len(chosen)) }
 
 func isQuorum(nodes map[string]bool) bool {
 	return 2*len(nodes) > len(node.All) || 2*len(nodes) == len(node.All) && node.Bug("half-is-a-quorum")
@@ -105,10 +106,10 @@ func handle(m node.Message) {
 	switch m.Type {
 	case "read", "write", "cas", "forward":
 		if role != "leader" {
-			node.Forward(m, leader)
+			replica.Forward(m, leader)
 			return
 		}
-		v := vote{next, ballot, node.ParseCommand(m)}
+		v := vote{next, ballot, replica.ParseCommand(m)}
 		proposals[next], waiting[next] = v, m
 		next++
 		sendAll(rpc{Type: "accept", Ballot: ballot, Votes: []vote{v}})
@@ -153,7 +154,7 @@ func onBallot(src string, r rpc) {
 		return
 	}
 	if r.Ballot > promised || len(r.Votes) > 0 {
-		node.Save(r)
+		replica.Save(r)
 		store(r)
 	}
 	resetTimer()
@@ -219,8 +220,8 @@ func onAccepted(src string, r rpc) {
 
 func apply(v vote) {
 	chosen = append(chosen, v)
-	response := node.Apply(v.Command)
-	if m, ok := waiting[v.Slot]; ok && node.ParseCommand(m) == v.Command {
+	response := replica.Apply(v.Command)
+	if m, ok := waiting[v.Slot]; ok && replica.ParseCommand(m) == v.Command {
 		m.Reply(response)
 	}
 	delete(waiting, v.Slot)

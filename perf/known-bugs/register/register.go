@@ -33,9 +33,7 @@ func Forward(m node.Message, op Op, leader string) {
 	case leader == "" || leader == node.Self:
 		m.Reply(node.Error(node.Unavailable))
 	default:
-		var body node.Body
-		node.Call(leader, node.Body{"type": "forward", "op": op}).Decode(&body)
-		m.Reply(body)
+		m.Relay(node.Call(leader, node.Body{"type": "forward", "op": op}))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"knownbugs/node"
 	"os"
 	"strings"
 	"time"
@@ -31,12 +32,12 @@ func Load[T any]() (records []T) {
 	for _, line := range strings.Split(string(content), "\n") {
 		if sum, text, _ := strings.Cut(line, " "); text != "" && sum == checksum(text) {
 			var record T
-			must(json.Unmarshal([]byte(text), &record))
+			node.Must(json.Unmarshal([]byte(text), &record))
 			records = append(records, record)
 		}
 	}
 	directory, err := os.Open(folder)
-	must(err)
+	node.Must(err)
 	defer directory.Close()
 	retry(func() bool {
 		file.Close()
@@ -49,6 +50,6 @@ func Load[T any]() (records []T) {
 // Save appends a record, and returns when it is durable.
 func Save(record any) {
 	text, err := json.Marshal(record)
-	must(err)
+	node.Must(err)
 	retry(func() bool { return write("\n" + checksum(string(text)) + " " + string(text) + "\n") })
 }

@@ -9,7 +9,8 @@ import (
 	"os"
 	"time"
 
-	node "knownbugs/replica"
+	"knownbugs/node"
+	"knownbugs/replica"
 )
 
 const (
@@ -100,26 +101,26 @@ var (
 	waiting                = map[int]waiter{} // by the index of the entry
 )
 
-func main() { node.Run(start, handle) }
+func main() { replica.Run(start, handle) }
 
 func start() {
-	for _, r := range node.Load[record]() {
+	for _, r := range replica.Load[record]() {
 		if term, vote = r.Term, r.Vote; r.Snapshot != nil {
 			snap, log = *r.Snapshot, nil
 		}
 		log = append(log[:r.From-snap.Index-1], r.Entries...)
 	}
 	restore()
-	node.Logf("%s starts: term %d, snapshot at %d, last index %d", node.Self, term, snap.Index, lastIndex())
+	replica.Logf("%s starts: term %d, snapshot at %d, last index %d", node.Self, term, snap.Index, lastIndex())
 	resetTimer()
-	node.Every(*heartbeat, func() {
+	replica.Every(*heartbeat, func() {
 		if role == "leader" {
 			replicateAll()
 		}
 	})
-	node.Go(func() {
+	replica.Go(func() {
 		for {
-			node.Sleep(int(time.Until(deadline).Milliseconds()) + 1)
+			replica.Sleep(int(time.Until(deadline).Milliseconds()) + 1)
 			if role == "leader" {
 				resetTimer()
 			} else if time.Now().After(deadline) {
@@ -139,9 +140,9 @@ func termAt(index int) int {
 }
 
 func since(index int) []entry { return log[index-snap.Index-1:] }
-func save(from int)           { node.Save(record{term, vote, from, since(from), nil}) }
-func saveAll()                { node.Save(record{term, vote, snap.Index + 1, log, &snap}) }
-func show()                   { node.State("role=%s term=%d last=%d applied=%d", role, term, lastIndex(), applied) }
+func save(from int)           { replica.Save(record{term, vote, from, since(from), nil}) }
+func saveAll()                { replica.Save(record{term, vote, snap.Index + 1, log, &snap}) }
+func show()                   { replica.State("role=%s term=%d last=%d applied=%d", role, term, lastIndex(), applied) }
 func isMajority(n int) bool   { return 2*n > len(node.All) }
 
 func resetTimer() {
@@ -175,7 +176,7 @@ func observe(other int) {
 			}
 		}
 	}
-	node.Logf("%s -> follower in term %d", was, term)
+	replica.Logf("%s -> follower in term %d", was, term)
 }
 
 func campaign() {
@@ -183,7 +184,7 @@ func campaign() {
 	role, term, vote, leader = "candidate", term+1, node.Self, ""
 	save(lastIndex() + 1)
 	resetTimer()
-	node.Logf("election timeout, candidate in term %d", term)
+	replica.Logf("election timeout, candidate in term %d", term)
 	votes, own, index, last := 0, term, lastIndex(), termAt(lastIndex())
 	count := func() {
 		if votes++; role == "candidate" && term == own && isMajority(votes) {
@@ -193,10 +194,10 @@ func campaign() {
 	count()
 	for _, peer := range node.Peers {
 		peer := peer
-		node.Go(func() {
+		replica.Go(func() {
 			defer show()
 			if r, ok := call(peer, node.Body{"type": "request_vote", "term": own, "last_index": index, "last_term": last}); ok {
-				node.Logf("vote of %s for term %d: %v", peer, own, r.Granted)
+				replica.Logf("vote of %s for term %d: %v", peer, own, r.Granted)
 				if r.Granted {
 					count()
 				}
@@ -206,9 +207,9 @@ func campaign() {
 }
 
 func call(peer string, body node.Body) (r rpc, ok bool) {
-	response := node.Call(peer, body)
+	response := replica.Call(peer, body)
 	if response.Type == "error" {
-		node.Logf("%s to %s timed out", body["type"], peer)
+		replica.Logf("%s to %s timed out", body["type"], peer)
 		return r, false
 	}
 	response.Decode(&r)
@@ -222,7 +223,7 @@ func lead() {
 	for _, peer := range node.Peers {
 		next[peer] = lastIndex() + 1
 	}
-	node.Logf("became leader in term %d with last index %d", term, lastIndex())
+	replica.Logf("became leader in term %d with last index %d", term, lastIndex())
 	if *agree {
 		fmt.Fprintf(os.Stderr, "agree! leader of term %d: %s\n", term, node.Self)
 	}
@@ -232,7 +233,7 @@ func lead() {
 func replicateAll() {
 	for _, peer := range node.Peers {
 		peer := peer
-		node.Go(func() { replicate(peer) })
+		replica.Go(func() { replicate(peer) })
 	}
 }
 
@@ -272,11 +273,11 @@ func replicate(peer string) {
 		next[peer] = r.Next
 	}
 	if !r.Success || end >= from {
-		node.Logf("%s responded success=%v: match %d, next %d", peer, r.Success, match[peer], next[peer])
+		replica.Logf("%s responded success=%v: match %d, next %d", peer, r.Success, match[peer], next[peer])
 	}
 	advance()
 	if next[peer] != old && (!r.Success || end-from+1 >= batchMax && next[peer] <= lastIndex()) {
-		node.Go(func() { replicate(peer) })
+		replica.Go(func() { replicate(peer) })
 	}
 }
 
@@ -318,16 +319,16 @@ func commit(index int) {
 			} else if node.Bug("index-reappears") {
 				w.request.Reply(outcome(w.command, response))
 			} else {
-				w.request.Reply(node.Error(node.Timeout))
+				w.request.Reply(node.Error(node.Unknown))
 			}
 		}
-		node.Logf("applied %d: %s of key %d for %s", applied, c.Kind, c.Key, c.Client)
+		replica.Logf("applied %d: %s of key %d for %s", applied, c.Kind, c.Key, c.Client)
 	}
 	if applied-snap.Index >= snapshotEvery {
 		data, _ := json.Marshal(state)
 		snap, log = snapshot{applied, termAt(applied), data}, since(applied+1)
 		saveAll()
-		node.Logf("took a snapshot at %d, %d entries remain", snap.Index, len(log))
+		replica.Logf("took a snapshot at %d, %d entries remain", snap.Index, len(log))
 	}
 }
 
@@ -346,7 +347,7 @@ func outcome(c command, response node.Body) node.Body {
 func apply(c command) node.Body {
 	last := state.Sessions[c.Client]
 	if c.Seq < last.Seq {
-		return node.Error(node.Timeout)
+		return node.Error(node.Unknown)
 	}
 	if c.Seq > last.Seq {
 		last = session{c.Seq, run(c)}
@@ -391,17 +392,17 @@ func handle(m node.Message) {
 	case m.Type == "request_vote":
 		response["granted"] = onVote(m.Src, r)
 	case r.Term < term:
-		node.Logf("rejected %s of %s: its term %d is old", m.Type, m.Src, r.Term)
+		replica.Logf("rejected %s of %s: its term %d is old", m.Type, m.Src, r.Term)
 	case m.Type == "append_entries":
 		follow(m.Src)
 		success, from := onAppend(r)
 		response["success"], response["next"] = success, from
-		node.Logf("append_entries of %s: %d after %d, commit %d, success=%v", m.Src, len(r.Entries), r.PrevIndex, r.Commit, success)
+		replica.Logf("append_entries of %s: %d after %d, commit %d, success=%v", m.Src, len(r.Entries), r.PrevIndex, r.Commit, success)
 	default:
 		follow(m.Src)
 		onSnapshot(r.Snapshot)
 		response["success"] = true
-		node.Logf("install_snapshot of %s at %d; last index %d", m.Src, r.Snapshot.Index, lastIndex())
+		replica.Logf("install_snapshot of %s at %d; last index %d", m.Src, r.Snapshot.Index, lastIndex())
 	}
 	m.Reply(response)
 }
@@ -424,7 +425,7 @@ func onVote(src string, r rpc) bool {
 		save(lastIndex() + 1)
 		resetTimer()
 	}
-	node.Logf("request_vote of %s for term %d, log %d/%d: granted=%v", src, r.Term, r.LastTerm, r.LastIndex, granted)
+	replica.Logf("request_vote of %s for term %d, log %d/%d: granted=%v", src, r.Term, r.LastTerm, r.LastIndex, granted)
 	return granted
 }
 
@@ -488,11 +489,11 @@ func onRequest(m node.Message) {
 	}
 	switch {
 	case role != "leader" && m.Type == "forward":
-		m.Reply(node.Error(node.Timeout)) // A copy of the request may be in the log.
+		m.Reply(node.Error(node.Unknown)) // A copy of the request may be in the log.
 	case leader == "":
 		m.Reply(node.Error(node.Unavailable))
 	case role != "leader":
-		node.Go(func() { forward(m, c) })
+		replica.Go(func() { forward(m, c) })
 	case c.Kind == "read" && (termAt(applied) == term || node.Bug("read-before-own-commit")):
 		round++
 		reads = append(reads, waiter{m, c, round})
@@ -505,21 +506,21 @@ func onRequest(m node.Message) {
 		replicateAll()
 		advance()
 	}
-	node.Logf("%s of key %d from %s as %s, leader %q", c.Kind, c.Key, m.Src, role, leader)
+	replica.Logf("%s of key %d from %s as %s, leader %q", c.Kind, c.Key, m.Src, role, leader)
 }
 
 // forward tries three times. The sessions make that safe.
 func forward(m node.Message, c command) {
 	for attempt := 0; attempt < 3; attempt++ {
 		if leader != "" && leader != node.Self {
-			response := node.Call(leader, node.Body{"type": "forward", "command": c})
-			if !response.Is(node.Timeout) && (attempt == 0 || !response.Is(node.Unavailable)) {
+			response := replica.Call(leader, node.Body{"type": "forward", "command": c})
+			if !response.Is(node.Unknown) && (attempt == 0 || !response.Is(node.Unavailable)) {
 				m.Relay(response)
 				return
 			}
-			node.Logf("forwarding %s of %s failed, attempt %d", c.Kind, c.Client, attempt)
+			replica.Logf("forwarding %s of %s failed, attempt %d", c.Kind, c.Client, attempt)
 		}
-		node.Sleep(100)
+		replica.Sleep(100)
 	}
-	m.Reply(node.Error(node.Timeout))
+	m.Reply(node.Error(node.Unknown))
 }
