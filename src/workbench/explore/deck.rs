@@ -2,8 +2,8 @@
 
 use crate::workbench::environment::scenario::Scenario;
 use crate::workbench::environment::scenario::table::{
-    BRIDGE, CLOCK_JUMPS, CONTENTION, COPIES_AFTER_RESTARTS, EVEN_SPLIT, EXPIRED_CALLS, FEW_OPERATIONS,
-    HANDOVER, LATE_COPIES, LOSSES, MIXED, RESTARTING_BRIDGE, RESTARTS, SLOW_LINKS, STALE_LEADER, TAKEOVERS,
+    CLOCK_JUMPS, CONTENTION, COPIES_AFTER_RESTARTS, EVEN_SPLIT, EXPIRED_CALLS, FEW_OPERATIONS, HANDOVER,
+    LATE_COPIES, LOSSES, MIXED, RESTARTING_BRIDGE, RESTARTS, SLOW_LINKS, STALE_LEADER, TAKEOVERS,
 };
 
 /// What the nodes did in a test without faults.
@@ -58,15 +58,14 @@ impl Behaviour {
             (Peers::WithLeader, true) => vec![
                 (&MIXED, 3),
                 (&LOSSES, 1),
-                // Takeovers keep their share of a deck that also has the cards for services.
-                (&TAKEOVERS, if self.calls_services { 6 } else { 5 }),
-                (&LATE_COPIES, 6),
-                (&COPIES_AFTER_RESTARTS, 1),
-                (&HANDOVER, 3),
+                (&TAKEOVERS, 10),
+                (&LATE_COPIES, 10),
+                (&COPIES_AFTER_RESTARTS, 2),
+                (&HANDOVER, 4),
                 (&EVEN_SPLIT, 2),
-                (&BRIDGE, 3),
-                (&RESTARTING_BRIDGE, 5),
-                (&STALE_LEADER, 2),
+                (&RESTARTING_BRIDGE, 8),
+                // A service can hold the lease of the leader.
+                (&STALE_LEADER, if self.calls_services { 3 } else { 1 }),
                 (&CLOCK_JUMPS, 1),
             ],
             // Owners of keys, a commit in two phases, or quorums.
@@ -89,7 +88,8 @@ impl Behaviour {
             counts.extend([(&CONTENTION, 1), (&EXPIRED_CALLS, 2)]);
         }
         if self.writes_files {
-            counts.push((&RESTARTS, 3));
+            // Two scenarios for a leader have restarts already.
+            counts.push((&RESTARTS, if must_agree && self.peers == Peers::WithLeader { 2 } else { 3 }));
         }
         // With a leader, so few operations can all fail.
         if !must_agree {
@@ -116,8 +116,8 @@ mod tests {
     #[test]
     fn a_deck_begins_with_each_scenario_and_spreads_the_rest() {
         assert_eq!(
-            deal(&[(&MIXED, 3), (&LOSSES, 1), (&BRIDGE, 2), (&RESTARTS, 3)]),
-            [&MIXED, &LOSSES, &BRIDGE, &RESTARTS, &MIXED, &RESTARTS, &BRIDGE, &MIXED, &RESTARTS]
+            deal(&[(&MIXED, 3), (&LOSSES, 1), (&HANDOVER, 2), (&RESTARTS, 3)]),
+            [&MIXED, &LOSSES, &HANDOVER, &RESTARTS, &MIXED, &RESTARTS, &HANDOVER, &MIXED, &RESTARTS]
         );
     }
 

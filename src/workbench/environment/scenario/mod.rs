@@ -200,7 +200,7 @@ mod tests {
         let draw = |scenario: &'static Scenario| scenario.limited_to(&[Fault::Partition, Fault::Duplicate]);
         assert_eq!(draw(&BRIDGE), &BRIDGE);
         assert_eq!(draw(&COPIES_AFTER_RESTARTS), &LATE_COPIES);
-        assert_eq!(draw(&RESTARTING_BRIDGE), &MIXED);
+        assert_eq!(draw(&RESTARTING_BRIDGE), &BRIDGE);
     }
 
     #[test]

@@ -6,9 +6,6 @@ use crate::workbench::environment::fault::Fault::{
 };
 use crate::workbench::environment::partition::Shape;
 
-/// Sizes of a cluster with quorums. More nodes cost more, and need more faults for most bugs.
-const MOSTLY_THREE: &[usize] = &[3, 3, 3, 3, 3, 3, 3, 5];
-
 const ALL_THE_TIME: Paces = Paces { lengths: &[WHOLE_TEST], pauses: &[0] };
 
 /// Any kinds of faults, at any pace.
@@ -100,18 +97,20 @@ pub(crate) const SLOW_LINKS: Scenario =
 pub(crate) const TAKEOVERS: Scenario = Scenario {
     name: "takeovers",
     needs: &[&[Partition]],
-    nodes: &[3, 3, 3, 3, 5],
+    // More nodes cost more, but a vote that counts twice needs five.
+    nodes: &[3, 3, 3, 5],
     // With fewer clients, nearly all of them wait for a timeout.
-    clients_per_node: &[2, 6, 6, 6],
-    seconds: &[24],
-    operations: 80.0..=160.0,
-    latencies: &[1, 10, 30],
+    clients_per_node: &[3, 6, 6],
+    seconds: &[12, 12, 24],
+    operations: 50.0..=160.0,
+    latencies: &[1, 10, 10, 30],
     chances: &[(Partition, 1.0), (Duplicate, 0.6)],
     paces: &[
-        (Partition, Paces { lengths: &[600, 600, 1_500, 4_000], pauses: &[0] }),
+        (Partition, Paces { lengths: &[600, 600, 1_200, 1_200, 3_000], pauses: &[0] }),
         (Duplicate, Paces { lengths: &[2_000, WHOLE_TEST], pauses: &[0] }),
     ],
     shape: Some(Shape::Halves),
+    aim: Aim::All,
     ..FOCUSED
 };
 
@@ -120,11 +119,11 @@ pub(crate) const TAKEOVERS: Scenario = Scenario {
 pub(crate) const LATE_COPIES: Scenario = Scenario {
     name: "late-copies",
     needs: &[&[Partition], &[Duplicate]],
-    nodes: MOSTLY_THREE,
+    nodes: &[3],
     clients_per_node: &[6],
     seconds: &[12],
-    operations: 180.0..=300.0,
-    latencies: &[1, 10],
+    operations: 120.0..=260.0,
+    latencies: &[10, 30],
     chances: &[(Partition, 1.0), (Duplicate, 1.0)],
     paces: &[(Partition, Paces { lengths: &[2_000], pauses: &[500] })],
     other_paces: Some(ALL_THE_TIME),
@@ -139,7 +138,7 @@ pub(crate) const COPIES_AFTER_RESTARTS: Scenario = Scenario {
     name: "copies-after-restarts",
     needs: &[&[Kill], &[Duplicate]],
     substitute: Some(&LATE_COPIES),
-    nodes: MOSTLY_THREE,
+    nodes: &[3],
     clients_per_node: &[6],
     seconds: &[6],
     operations: 90.0..=180.0,
@@ -155,10 +154,11 @@ pub(crate) const COPIES_AFTER_RESTARTS: Scenario = Scenario {
 pub(crate) const HANDOVER: Scenario = Scenario {
     name: "handover",
     needs: &[&[Partition], &[Loss, Reorder]],
-    nodes: MOSTLY_THREE,
+    // Only with five nodes can a follower miss an election while the old leader misses it too.
+    nodes: &[3, 3, 5],
     clients_per_node: &[6],
-    seconds: &[3],
-    operations: 180.0..=280.0,
+    seconds: &[3, 4],
+    operations: 120.0..=200.0,
     latencies: &[0, 10],
     chances: &[(Partition, 1.0), (Loss, 1.0), (Reorder, 1.0)],
     paces: &[
@@ -194,11 +194,12 @@ pub(crate) const EVEN_SPLIT: Scenario = Scenario {
 /// Only one node has links to both sides of a partition, so candidates compete for it. This finds a second vote.
 pub(crate) const BRIDGE: Scenario = Scenario {
     name: "bridge",
-    nodes: MOSTLY_THREE,
-    clients_per_node: &[2, 3],
+    nodes: &[3],
+    clients_per_node: &[6],
     seconds: &[4, 6],
-    operations: 40.0..=100.0,
-    latencies: &[30, 100, 100],
+    operations: 40.0..=80.0,
+    latencies: &[30, 60, 100, 100],
+    paces: &[(Partition, Paces { lengths: &[WHOLE_TEST], pauses: &[0, 1_000] })],
     shape: Some(Shape::Bridge),
     ..EVEN_SPLIT
 };
@@ -208,8 +209,9 @@ pub(crate) const BRIDGE: Scenario = Scenario {
 pub(crate) const RESTARTING_BRIDGE: Scenario = Scenario {
     name: "restarting-bridge",
     needs: &[&[Partition], &[Kill]],
+    substitute: Some(&BRIDGE),
     chances: &[(Partition, 1.0), (Kill, 1.0)],
-    other_paces: Some(Paces { lengths: &[2, 100], pauses: &[200, 400] }),
+    other_paces: Some(Paces { lengths: &[2], pauses: &[400, 400, 800] }),
     targets: Targets::Bridge,
     ..BRIDGE
 };
