@@ -4,6 +4,7 @@ use super::{EarlyEnd, World};
 use crate::time::Duration;
 
 /// The times of the checks, from the first operation on. The last one follows the first timeouts of clients.
+/// Each check runs at the first message, request or timeout after its time.
 const CHECKS: [Duration; 3] =
     [Duration::from_millis(250), Duration::from_millis(1_250), Duration::from_secs(6)];
 
