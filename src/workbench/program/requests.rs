@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use fastrand::Rng;
+
 use super::protocol::{HEADER, Program};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
@@ -73,6 +75,8 @@ pub(super) struct Lists {
     nodes: Vec<String>,
     /// The number of lists so far.
     index: u64,
+    /// The number of completed operations. Those of a plan come from lists that this generator has not counted.
+    completed: u64,
     /// The rest of the list of each worker.
     rests: Vec<VecDeque<Operation>>,
     /// The requests that probes repeat: the last one of each type, by whether it succeeded.
@@ -86,25 +90,40 @@ impl Lists {
             program,
             nodes: node_names(settings),
             index: 0,
+            completed: 0,
             rests: vec![VecDeque::new(); settings.workers],
             last_requests: BTreeMap::new(),
             probe_counts: vec![0; settings.workers],
         }
+    }
+
+    fn new_list(&mut self, seed: u32) -> VecDeque<Operation> {
+        let list = self.program.generate(seed, self.index, &self.nodes);
+        self.index += 1;
+        list.into_iter().flatten().collect()
+    }
+
+    /// Returns the first request of an unused list. The refusal of a later request would say nothing about the node.
+    fn new_probe(&mut self, cx: &mut GeneratorContext<'_>) -> Option<Operation> {
+        // In a plan, the index and the random numbers would otherwise be those of its first lists.
+        self.index = self.index.max(self.completed);
+        let seed = Rng::with_seed(cx.rng.u64(..)).u32(..);
+        let needs_no_response = |request: &Operation| replace(&request.value, &|_| None).is_ok();
+        self.new_list(seed).pop_front().filter(needs_no_response)
     }
 }
 
 impl Generator for Lists {
     fn next(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         if self.rests[worker].is_empty() {
-            self.rests[worker]
-                .extend(self.program.generate(cx.rng.u32(..), self.index, &self.nodes).into_iter().flatten());
-            self.index += 1;
+            self.rests[worker] = self.new_list(cx.rng.u32(..));
         }
         // After a mistake of the program, the test ends before it sends this.
         self.rests[worker].pop_front().unwrap_or_else(|| Operation::new("", Data::Null))
     }
 
     fn completed(&mut self, worker: usize, invocation: &Invocation) {
+        self.completed += 1;
         let is_ok = invocation.answer().is_some();
         if invocation.was_sent() && !invocation.is_probe {
             self.last_requests.insert((is_ok, invocation.operation.f), invocation.operation.clone());
@@ -115,7 +134,7 @@ impl Generator for Lists {
     }
 
     /// The types take turns, because a node that works can refuse one of them for ever, such as that for a held lock.
-    /// Every second round has new requests, because it can also refuse each repetition, such as that of a removal.
+    /// Every second round has new requests, because a correct node can also refuse each repetition, such as that of a removal.
     fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
         let earlier: Vec<_> =
@@ -124,9 +143,8 @@ impl Generator for Lists {
         self.probe_counts[worker] += 1;
         let Some(round) = count.checked_div(earlier.len()) else { return self.next(worker, cx) };
 
-        let new = (round % 2 == 1).then(|| self.next(worker, cx));
-        let needs_no_response = |request: &Operation| replace(&request.value, &|_| None).is_ok();
-        new.filter(needs_no_response).unwrap_or_else(|| earlier[count % earlier.len()].clone())
+        let new = if round % 2 == 1 { self.new_probe(cx) } else { None };
+        new.unwrap_or_else(|| earlier[count % earlier.len()].clone())
     }
 }
 

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::support::{installed, kill, messenger, numbered_folder, python, run_in};
 
 const PAGE: &str = include_str!("../../../docs/own-workload.md");
@@ -318,19 +320,36 @@ fn an_unsent_request_of_a_plan_is_a_gap_unless_it_follows_a_right_refusal() {
     }
 }
 
+/// Writes a node that refuses a removal under this condition. The request after each removal gets this error.
+fn with_removals(refuses: &str, code: u32) -> Option<PathBuf> {
+    let requests = format!("{{'type': 'remove', 'id': call['index']}}, {{'type': 'never', 'code': {code}}}");
+    let root = with_program(&format!("{{'requests': [{requests}]}}"), ACCEPT)?;
+    let check = format!(
+        "    if 'id' in body and ({refuses}): body['code'] = 13\n    if 'id' in body: seen.append(body['id'])\n"
+    );
+    let node = MIRROR.replace("    body.update", &format!("{check}    body.update"));
+    python(&root.join("node.py"), &format!("\nseen = []{node}")).map(|()| root)
+}
+
 #[test]
 fn a_node_that_refuses_only_repeated_requests_has_recovered() {
-    let generate = "{'requests': [{'type': 'remove', 'id': call['index']}, {'type': 'never', 'code': 11}]}";
-    for (refuses, status) in
-        [("body['id'] in seen", 0), ("len(set(seen)) < len(seen) or body['id'] in seen", 1)]
-    {
-        let Some(root) = &with_program(generate, ACCEPT) else { return };
-        let check = format!(
-            "    if 'id' in body and ({refuses}): body['code'] = 13\n    if 'id' in body: seen.append(body['id'])\n"
-        );
-        let node = MIRROR.replace("    body.update", &format!("{check}    body.update"));
-        python(&root.join("node.py"), &format!("\nseen = []{node}"));
-        let output = run_in(root, &SEARCH.replace("none", "pause --shrink 0"), status);
-        assert_eq!(output.contains("did not recover"), status == 1, "{output}");
+    let Some(root) = &with_removals("body['id'] in seen", 11) else { return };
+    run_in(root, &SEARCH.replace("none", "pause --shrink 0"), 0);
+
+    let removal = |id| json!({"at": format!("{id}ms"), "worker": 0, "f": "remove", "value": {"id": id}});
+    let operations: Vec<_> = (0..100).map(removal).collect();
+    let faults = ["pause n0 at 0.5s for 0.1s"];
+    let plan = json!({"workload": "./w.py", "nodes": 1, "time_limit": "1s", "faults": faults, "operations": operations});
+    fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+    run_in(root, &format!("explore --plan plan.json --seeds 1 --shrink 0 -w ./w.py {FLAGS}"), 0);
+}
+
+#[test]
+fn a_node_that_refuses_the_first_request_of_each_list_has_not_recovered() {
+    for code in [11, 22] {
+        let Some(root) = &with_removals("len(set(seen)) < len(seen) or body['id'] in seen", code) else {
+            return;
+        };
+        assert_has(&run_in(root, &SEARCH.replace("none", "pause --shrink 0"), 1), &["did not recover"]);
     }
 }
