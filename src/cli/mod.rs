@@ -93,7 +93,7 @@ enum Command {
         /// Subcommand
         subcommand: Option<String>,
     },
-    /// Print the help of a subcommand, or the messages of a workload
+    /// Explain a subcommand, a workload, or a word from the output
     Help(help::HelpArgs),
     /// The commands that only Maelstrom has
     #[command(hide = true, aliases = ["doc", "analyze"])]

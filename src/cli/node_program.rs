@@ -118,6 +118,6 @@ struct Cli {
 enum Command {
     #[command(flatten)]
     Workbench(WorkbenchCommand),
-    /// Print the help of a subcommand, or the messages of a workload
+    /// Explain a subcommand, a workload, or a word from the output
     Help(help::HelpArgs),
 }

@@ -1,54 +1,12 @@
 //! The manual: how to write a node, test it, and read the results. The tests compile and run its code.
 //!
-//! # Guide
+//! Read these chapters in order. The other modules are the exercises, the how-to guides and the reference.
 //!
 //! 1. [Your first node](first_node), in Python, Go, JavaScript or Rust
 //! 2. [Read a failure](read_a_failure)
 //! 3. [Search for a bug, and keep its test](search)
 //! 4. [A node in Rust](rust_node)
 //! 5. [Measure and profile](measure)
-//!
-//! # Exercises
-//!
-//! | page | content |
-//! | --- | --- |
-//! | [`echo`], [`unique_ids`], [`broadcast`], [`counter`], [`kafka`], [`transactions`], [`raft`] | task, usual mistake, fix |
-//! | [`course`] | the fifteen tasks of "The Messenger" |
-//!
-//! # Tasks
-//!
-//! | page | to |
-//! | --- | --- |
-//! | [`ci`] | test a node on each commit |
-//! | [`grade`] | grade programs with a suite of tests |
-//! | [`batches`] | divide a long search among machines |
-//! | [`own_workload`] | test a lock service or any other requests, with a workload program in any language |
-//! | [`servers`] | test Redis, etcd or another unmodified server |
-//! | [`disk`] | inject power losses and disk errors |
-//! | [`check`] | check a history that Jepsen, Maelstrom or Porcupine recorded |
-//! | [`any_language`] | write a node without a starter |
-//!
-//! # Reference
-//!
-//! | page | content |
-//! | --- | --- |
-//! | [`protocol`] | the messages of each workload and service, error codes, the data folder |
-//! | [`test`](mod@test) | flags, faults, plans, exit status |
-//! | [`project`] | `messenger.toml`, saved failures, the size of the store |
-//! | [`explore`] | the search, the reduction, assertions |
-//! | [`debugging`] | `messenger logs`, the state of nodes, causes |
-//! | [`verdicts`] | each finding, with its usual cause and the next step |
-//! | [`report`] | the page, and the files for programs |
-//! | [`virtual_time`] | what a program needs, and which bugs stay hidden |
-//! | [`library`] | handlers, types, calls, timers, persistence, options |
-//! | [`replication`] | quorums, conditions, time limits |
-//! | [`simulate`] | tests of a Rust node in `cargo test` |
-//! | [`bench`](mod@bench) | loads, figures, flamegraphs |
-//! | [`maelstrom`] | the differences from Maelstrom |
-//! | [`performance`] | measured figures, with their commands |
-//! | [`limits`] | the limits of tests, and the supported platforms |
-//! | [`upgrades`] | the steps from one version to the next |
-//! | [`architecture`] | modules, the path of a message and of an operation, how to add parts |
 
 #![allow(clippy::doc_markdown, reason = "the pages name products, such as SQLite and JUnit")]
 
@@ -95,6 +53,7 @@ pages! {
     maelstrom: "maelstrom.md",
     performance: "performance.md",
     limits: "limits.md",
+    glossary: "glossary.md",
     upgrades: "upgrades.md",
     architecture: "architecture.md",
 }

@@ -38,7 +38,7 @@ pub(crate) struct BenchArgs {
     /// Closed loop: keep this number of requests pending; can be a list, such as 1,8,64
     #[arg(long, value_name = "COUNT", value_delimiter = ',', value_parser = concurrency, help_heading = "Loads")]
     concurrency: Vec<Load>,
-    /// Open loop: send this number of requests per second, even if the node stalls; can be a list
+    /// Open loop: send this number of requests per second, even if the node falls behind; can be a list
     #[arg(long, value_name = "RATE", value_delimiter = ',', value_parser = rate, help_heading = "Loads")]
     rate: Vec<Load>,
     /// Bytes of an echo request, from 100 to 1MiB [default: 100]

@@ -1,6 +1,6 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
-mod anomalies;
+mod words;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -14,7 +14,7 @@ use clap::{Arg, Args, Command};
 
 use crate::cli::job::options::with_workloads;
 use crate::cli::print::screen::Screen;
-use crate::cli::print::terminal::{invalid, print, print_styled};
+use crate::cli::print::terminal::{INVALID_ARGUMENTS, invalid, print, print_styled};
 use crate::services::Service;
 use crate::workbench::verdict::catalog;
 use crate::workbench::workload::Workload;
@@ -22,9 +22,9 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(in crate::cli) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project or verdicts; or a finding, such as lost or G1b
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project, verdicts or glossary; or a word from the output, such as lost, G1b or time scale
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
-    topic: Option<String>,
+    topic: Vec<String>,
 }
 
 /// A part of the protocol or of the results that is the same in all workloads.
@@ -47,9 +47,9 @@ const AGREE: Topic = Topic {
 };
 
 /// Further names of [`AGREE`].
-const ASSERTIONS: [&str; 5] = ["agree!", "always", "always!", "sometimes", "sometimes!"];
+const ASSERTIONS: [&str; 2] = ["always", "sometimes"];
 
-const TOPICS: [Topic; 7] = [
+const TOPICS: [Topic; 8] = [
     SERVICES,
     Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") },
     Topic {
@@ -73,57 +73,72 @@ const TOPICS: [Topic; 7] = [
         about: "Each finding, with its usual cause and next step",
         text: catalog::PAGE,
     },
+    Topic {
+        name: "glossary",
+        about: "The words in Messenger's output; `help WORD` explains one",
+        text: words::GLOSSARY,
+    },
 ];
 
 /// Sets the workloads of all subcommands, and the topics that `help` accepts. Shell completions list these names.
 pub(in crate::cli) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
     let command = with_workloads(command, all);
-
-    let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
-    let mut topics: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
-    topics.extend(all.iter().map(|workload| workload.name().to_owned()));
-    let others = TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name));
-    for name in others {
-        if !topics.iter().any(|topic| topic == name) {
-            topics.push(name.to_owned());
-        }
-    }
-    let findings = catalog::names()
-        .into_iter()
-        .chain(ASSERTIONS.map(str::to_owned))
-        .filter(|name| !topics.contains(name))
-        .collect();
-    let parser = TopicParser { topics, findings };
-
+    let topics = Topics::of(&command, all);
     command.mut_subcommand("help", |help| {
-        help.mut_arg("topic", |arg| arg.value_parser(parser).hide_possible_values(true))
+        help.mut_arg("topic", |arg| arg.value_parser(topics).hide_possible_values(true))
     })
 }
 
-/// Accepts a name in any case. Its error lists no findings, because they would fill a screen.
+/// The names that `help` accepts.
 #[derive(Clone)]
-struct TopicParser {
-    topics: Vec<String>,
-    findings: BTreeSet<String>,
+struct Topics {
+    pages: Vec<String>,
+    words: BTreeSet<String>,
 }
 
-impl TopicParser {
+impl Topics {
+    fn of(program: &Command, all: &[&'static dyn Workload]) -> Self {
+        let subcommands = program.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
+        let mut pages: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
+        pages.extend(all.iter().map(|workload| workload.name().to_owned()));
+        let others = TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name));
+        for name in others {
+            if !pages.iter().any(|page| page == name) {
+                pages.push(name.to_owned());
+            }
+        }
+        let words = words::names()
+            .chain(ASSERTIONS.map(str::to_owned))
+            .filter(|name| !pages.contains(name))
+            .collect();
+        Self { pages, words }
+    }
+
     fn names(&self) -> impl Iterator<Item = &String> {
-        self.topics.iter().chain(&self.findings)
+        self.pages.iter().chain(&self.words)
+    }
+
+    /// Finds a name in any case. The error lists only the pages, because the words would fill a screen.
+    fn find(&self, arguments: &[String], help: &Command) -> Result<String, clap::Error> {
+        // A user can copy a word with its punctuation, as in `why:` or `agree!`.
+        let name = words::hyphenated(arguments.join(" ").trim_end_matches([':', '!']));
+        if let Some(known) = self.names().find(|known| name.eq_ignore_ascii_case(known)) {
+            return Ok(known.clone());
+        }
+        let arg = help.get_positionals().next();
+        PossibleValuesParser::new(self.names()).parse_ref(help, arg, name.as_ref()).map_err(|mut error| {
+            error.insert(ContextKind::ValidValue, ContextValue::Strings(self.pages.clone()));
+            error
+        })
     }
 }
 
-impl TypedValueParser for TopicParser {
+/// Accepts any argument, because it can be one word of a term. [`Topics::find`] checks the whole name.
+impl TypedValueParser for Topics {
     type Value = String;
 
-    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
-        if let Some(topic) = self.names().find(|topic| value.eq_ignore_ascii_case(topic)) {
-            return Ok(topic.clone());
-        }
-        PossibleValuesParser::new(self.names()).parse_ref(command, arg, value).map_err(|mut error| {
-            error.insert(ContextKind::ValidValue, ContextValue::Strings(self.topics.clone()));
-            error
-        })
+    fn parse_ref(&self, _: &Command, _: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
+        Ok(value.to_string_lossy().into_owned())
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
@@ -137,13 +152,23 @@ pub(in crate::cli) fn run(
     all: &[&'static dyn Workload],
 ) -> io::Result<ExitCode> {
     program.build();
-    let Some(topic) = &args.topic else {
+    if args.topic.is_empty() {
         return print(overview(&mut program, all).as_bytes()).map(|()| ExitCode::SUCCESS);
+    }
+    let help = program.find_subcommand("help").expect("this subcommand is running");
+    let topic = match Topics::of(&program, all).find(&args.topic, help) {
+        Ok(topic) => topic,
+        Err(error) => {
+            // The status is the same if stderr is closed.
+            let _ = error.print();
+            return Ok(INVALID_ARGUMENTS.into());
+        }
     };
-    if let Some(text) = topic_help(topic, &mut program, all) {
+
+    if let Some(text) = topic_help(&topic, &mut program, all) {
         print(text.as_bytes())?;
     } else {
-        let text = anomalies::help(topic, Screen::of_stdout(false));
+        let text = words::help(&topic, Screen::of_stdout(false));
         print_styled(&text.ok_or_else(|| invalid(format!("no help for {topic}")))?)?;
     }
     Ok(ExitCode::SUCCESS)

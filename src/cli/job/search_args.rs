@@ -51,7 +51,7 @@ pub(in crate::cli) struct ExploreArgs {
     /// First seed [default: 0, or the seed of --plan]
     #[arg(long, visible_alias = "seed", value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
     pub(in crate::cli) first_seed: Option<u64>,
-    /// Stop after this time, in seconds
+    /// Start no new seed after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
     pub(in crate::cli) time: Option<Duration>,
     /// Go on after a failure, and reduce one test of each kind of failure at the end

@@ -41,7 +41,7 @@ pub(in crate::cli) struct TestArgs {
     /// The name, the limits and the requirements of a task of another suite, as JSON
     #[arg(long = "rules", hide = true, conflicts_with_all = ["task", "last"])]
     _rules: Option<String>,
-    /// Repeat the newest test of the store that did not pass, with its task and its kind of time
+    /// Repeat the newest test that did not pass, with its task, and in virtual time if it used that
     #[arg(long, conflicts_with_all = options_in_plan(), conflicts_with = "plan")]
     pub(in crate::cli) last: bool,
     /// Print the results as JSON, one test per line

@@ -5,6 +5,7 @@ pub(crate) mod file_error;
 pub(crate) mod format;
 pub(crate) mod lines;
 pub(crate) mod log_line;
+pub(crate) mod manual_table;
 pub(crate) mod number;
 pub(crate) mod pattern;
 #[cfg(unix)]

@@ -1,5 +1,7 @@
 //! The meaning, usual cause and next step of each finding. Their only source is the page of the manual.
 
+use crate::workbench::text::manual_table::{self, Row};
+
 /// The page. Its tables of findings start with [`HEADER`].
 pub(crate) const PAGE: &str = include_str!("../../../docs/verdicts.md");
 
@@ -14,51 +16,8 @@ const CYCLES: [&str; 5] = ["G0", "G1c", "G-single-item", "G-nonadjacent-item", "
 /// Each suffix has its own row.
 const SUFFIXES: [&str; 2] = ["-process", "-realtime"];
 
-/// A row of a table of findings.
-#[derive(Clone, Copy)]
-pub(crate) struct Row {
-    pub(crate) section: &'static str,
-    header: &'static str,
-    line: &'static str,
-}
-
-impl Row {
-    /// The names in backticks in the first column.
-    pub(crate) fn names(self) -> impl Iterator<Item = &'static str> {
-        cells(self.line).next().unwrap_or_default().split('`').skip(1).step_by(2)
-    }
-
-    /// The heading and the text of each column after the first.
-    pub(crate) fn columns(self) -> impl Iterator<Item = (&'static str, String)> {
-        cells(self.header).zip(cells(self.line).map(without_links)).skip(1)
-    }
-
-    fn has_name(self, name: &str) -> bool {
-        self.names().any(|known| known == name)
-    }
-}
-
-fn cells(line: &str) -> impl Iterator<Item = &str> {
-    line.trim_matches('|').split('|').map(str::trim)
-}
-
-/// Replaces each `[text](target)` with its text.
-fn without_links(mut rest: &str) -> String {
-    let mut plain = String::new();
-    while let Some((before, after)) = rest.split_once("](") {
-        plain.extend(before.rsplit_once('[').into_iter().flat_map(<[_; 2]>::from));
-        rest = after.split_once(')').map_or("", |(_target, rest)| rest);
-    }
-    plain + rest
-}
-
 fn rows() -> impl Iterator<Item = Row> {
-    PAGE.split("\n## ").flat_map(|text| {
-        let section = text.lines().next().unwrap_or_default();
-        let mut table = text.lines().skip_while(|line| !line.starts_with(HEADER));
-        let header = table.next().unwrap_or_default();
-        table.skip(1).take_while(|line| line.starts_with('|')).map(move |line| Row { section, header, line })
-    })
+    manual_table::rows(PAGE, HEADER)
 }
 
 /// Returns the names of all findings.
@@ -96,11 +55,7 @@ mod tests {
     #[test]
     fn each_row_has_a_name_and_a_text_in_each_column() {
         assert!(rows().count() > 60);
-        for row in rows() {
-            assert!(row.names().count() > 0, "{}", row.line);
-            assert_eq!(cells(row.line).count(), cells(row.header).count(), "{}", row.line);
-            assert!(row.columns().all(|(_, text)| !text.is_empty() && !text.contains("](")), "{}", row.line);
-        }
+        rows().for_each(Row::assert_is_complete);
     }
 
     #[test]
@@ -118,13 +73,5 @@ mod tests {
         let ([log, transaction], [_, stale]) = (steps("G1a"), steps("G1c-realtime"));
         assert!(log.contains("append") && transaction.contains("commit"), "{log}\n{transaction}");
         assert_eq!(Some(stale), next_step("-realtime", ""));
-    }
-
-    #[test]
-    fn a_link_becomes_its_text() {
-        assert_eq!(
-            without_links("see [a] or [the limits](disk.md#limits), (b)"),
-            "see [a] or the limits, (b)"
-        );
     }
 }

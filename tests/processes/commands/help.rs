@@ -230,3 +230,31 @@ fn a_topic_can_have_any_case_and_a_wrong_one_gets_a_short_error() {
     assert_eq!(status, Some(254));
     assert!(error.contains("'lost'") && !error.contains("G1a"), "{error}");
 }
+
+#[test]
+fn a_term_can_be_typed_as_a_screen_shows_it() {
+    let expected = output(&["help", "time-scale"]);
+    assert!(expected.1.starts_with("time scale (") && expected.1.contains("--time-scale"), "{expected:?}");
+    for words in [&["help", "time", "scale"][..], &["help", "Time scale"], &["help", "time", "scale:"]] {
+        assert_eq!(output(words), expected);
+    }
+    for term in ["shared starts", "drawn times", "stall", "G-nonadjacent-item"] {
+        assert!(output(&["help", term]).1.starts_with(term), "{term}");
+    }
+
+    let (status, _, error) = output(&["help", "time", "scal"]);
+    assert_eq!(status, Some(254));
+    assert!(error.contains("'time-scale'") && error.contains("glossary"), "{error}");
+}
+
+#[test]
+fn no_other_topic_hides_a_term_of_the_glossary() {
+    let (_, page, _) = output(&["help", "glossary"]);
+    let cells = page.lines().filter_map(|line| line.split('|').nth(1));
+    let terms: Vec<_> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    assert!(terms.len() > 30, "{page}");
+    for term in terms {
+        let (_, help, error) = output(&["help", term]);
+        assert!(help.lines().any(|line| line.starts_with(&format!("{term} ("))), "{term}: {help}{error}");
+    }
+}

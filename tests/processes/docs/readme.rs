@@ -100,7 +100,7 @@ fn commands_in_the_docs_exist() {
     for (subcommand, flags) in flags {
         let output = run(messenger(&["help", subcommand]), b"");
         let help = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success(), "there is no subcommand {subcommand}");
+        assert!(help.contains("Usage:"), "there is no subcommand {subcommand}");
         for flag in flags {
             assert!(help.contains(flag), "{subcommand} has no {flag}");
         }

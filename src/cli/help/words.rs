@@ -1,0 +1,76 @@
+//! The help for a word on a screen: a finding, such as `lost`, or a term of the glossary, such as `time scale`.
+
+use crate::cli::print::screen::Screen;
+use crate::cli::print::text::Text;
+use crate::workbench::text::manual_table::{self, Row};
+use crate::workbench::verdict::catalog;
+
+pub(super) const GLOSSARY: &str = include_str!("../../../docs/glossary.md");
+
+fn glossary() -> impl Iterator<Item = Row> {
+    manual_table::rows(GLOSSARY, "| word | meaning |")
+}
+
+/// Returns the findings and the terms, each as one argument.
+pub(super) fn names() -> impl Iterator<Item = String> {
+    catalog::names().into_iter().chain(glossary().flat_map(Row::names).map(hyphenated))
+}
+
+pub(super) fn hyphenated(term: &str) -> String {
+    term.replace(' ', "-")
+}
+
+/// Returns what the manual says about one of the [`names`]. A name can have several meanings.
+pub(super) fn help(name: &str, screen: Option<Screen>) -> Option<Text> {
+    let spelling = |row: Row| row.names().find(|known| hyphenated(known) == name);
+    let findings: Vec<_> = catalog::rows_of(name).collect();
+    let terms: Vec<_> = glossary().filter(|&row| spelling(row).is_some()).collect();
+    if findings.is_empty() && terms.is_empty() {
+        return None;
+    }
+
+    let mut screen = screen.unwrap_or_else(Screen::unlimited);
+    for &row in findings.iter().chain(&terms) {
+        // A cycle with a suffix has a row for each of its two parts.
+        let title = spelling(row).or_else(|| row.names().next())?;
+        screen.line(&format!("{title} ({})", row.section));
+        for (heading, text) in row.columns() {
+            screen.paragraph(heading, &text);
+        }
+    }
+    screen.line("");
+    screen.line(if findings.is_empty() { "See also: help glossary" } else { "See also: help verdicts" });
+    Some(screen.finish())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plain(name: &str) -> Option<String> {
+        let text = String::from_utf8(help(name, None)?.as_bytes().to_vec()).unwrap();
+        Some(anstream::adapter::strip_str(&text).to_string())
+    }
+
+    #[test]
+    fn each_term_has_a_text_in_each_column() {
+        assert!(glossary().count() > 30);
+        glossary().for_each(Row::assert_is_complete);
+    }
+
+    #[test]
+    fn each_name_has_a_help() {
+        for name in catalog::names() {
+            let text = plain(&name).unwrap();
+            assert!(["meaning: ", "usual cause: ", "next step: "].iter().all(|label| text.contains(label)));
+        }
+        assert_eq!(plain("dance"), None);
+        assert_eq!(plain("G2-item-realtime").unwrap().matches("usual cause: ").count(), 2);
+
+        let text = plain("G1c-realtime").unwrap();
+        assert!(
+            text.starts_with("G1c-realtime (Kafka)\n  meaning: ") && text.contains("(Transactions)"),
+            "{text}"
+        );
+    }
+}
