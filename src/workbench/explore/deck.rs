@@ -88,7 +88,7 @@ impl Behaviour {
             counts.extend([(&CONTENTION, 1), (&EXPIRED_CALLS, 2)]);
         }
         if self.writes_files {
-            // Two scenarios for a leader have restarts already.
+            // With a leader, `restarting-bridge` and `copies-after-restarts` restart nodes too.
             counts.push((&RESTARTS, if must_agree && self.peers == Peers::WithLeader { 2 } else { 3 }));
         }
         // With a leader, so few operations can all fail.

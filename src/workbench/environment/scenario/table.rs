@@ -154,7 +154,7 @@ pub(crate) const COPIES_AFTER_RESTARTS: Scenario = Scenario {
 pub(crate) const HANDOVER: Scenario = Scenario {
     name: "handover",
     needs: &[&[Partition], &[Loss, Reorder]],
-    // Only with five nodes can a follower miss an election while the old leader misses it too.
+    // With five nodes, a majority can exclude both the old leader and a follower.
     nodes: &[3, 3, 5],
     clients_per_node: &[6],
     seconds: &[3, 4],
