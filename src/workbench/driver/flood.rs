@@ -220,8 +220,11 @@ impl Flood {
     /// Ends a complete test that lacks successes, if the cost of messages can have made a node give up an operation.
     pub(super) fn explain_errors(&mut self, world: &mut World) {
         self.check_errors(world);
+        if world.failure().is_some() {
+            return;
+        }
         let cause = self.costs_of_errors.iter().find(|(kind, _)| needs_more_successes(world, kind));
-        if let (Some((_, &cost)), None) = (cause, world.failure()) {
+        if let Some((_, &cost)) = cause {
             self.fail_for_cost(world, "failed", cost);
         }
     }

@@ -114,6 +114,15 @@ pub struct Invocation {
     pub(crate) error: Option<ErrorKind>,
 }
 
+/// Counts the successful operations of each kind, without probes.
+pub(crate) fn count_successes(history: &[Invocation]) -> BTreeMap<&'static str, usize> {
+    let mut counts = BTreeMap::new();
+    for invocation in history.iter().filter(|invocation| !invocation.is_probe) {
+        *counts.entry(invocation.operation.f).or_default() += usize::from(invocation.answer().is_some());
+    }
+    counts
+}
+
 /// Returns the last operation of each kind that a `"$field"` has always kept from being sent.
 pub(crate) fn never_sent(history: &[Invocation]) -> BTreeMap<&'static str, &Invocation> {
     let unsent = history.iter().filter(|invocation| !invocation.was_sent());

@@ -8,8 +8,9 @@ use super::requests;
 use crate::json::text::beginning;
 use crate::workbench::checker::linearizable::stepped::{Operation, Order, State, Stuck, find_order};
 use crate::workbench::checker::{Completion, Findings, Verdict, unchecked};
-use crate::workbench::history::{Invocation, Names, Outcome, never_sent};
+use crate::workbench::history::{Invocation, Names, Outcome, count_successes, never_sent};
 use crate::workbench::text::format::{span, thousands};
+use crate::workbench::verdict::lead::WRONG_RESULT;
 use crate::workbench::workload::{Detail, Finding, Headline, UnknownCause};
 
 /// Maximum calls of `step` for one key, and maximum bytes of their different results.
@@ -18,9 +19,6 @@ const MEBIBYTES_MAX: usize = 256;
 
 /// Maximum characters of a state, an operation or a reason in a sentence.
 const SHOWN_MAX: usize = 300;
-
-/// The name of the finding in `docs/verdicts.md`.
-const WRONG_RESULT: &str = "wrong-result";
 
 /// The result of the check of a history.
 #[derive(Debug)]
@@ -43,15 +41,6 @@ struct Wrong {
     /// The sentence of the program.
     reason: String,
     evidence: Vec<String>,
-}
-
-/// Counts the successful operations of each type. Probes get no step.
-pub(crate) fn count_steps(history: &[Invocation]) -> BTreeMap<&'static str, usize> {
-    let mut steps = BTreeMap::new();
-    for invocation in history.iter().filter(|invocation| !invocation.is_probe) {
-        *steps.entry(invocation.operation.f).or_default() += usize::from(invocation.answer().is_some());
-    }
-    steps
 }
 
 /// Returns a text such as `steps: acquire 12, put 9`.
@@ -95,7 +84,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
     }
     wrong.sort_by_key(|wrong| history[wrong.operations[0]].interval.completed);
     Checked {
-        steps: count_steps(history),
+        steps: count_successes(history),
         calls,
         wrong,
         undecided: undecided.into_iter().collect(),
@@ -249,11 +238,6 @@ impl Finding for Checked {
 
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         self.wrong.first().map(|wrong| wrong.operations.clone()).unwrap_or_default()
-    }
-
-    /// An open operation counts as indeterminate, so no later event can disprove a finding.
-    fn keep_certain_anomalies(&mut self) -> bool {
-        true
     }
 
     fn details(&self) -> Vec<Detail> {

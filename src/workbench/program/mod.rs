@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
-pub(crate) use self::checker::{count_steps, describe_steps};
+pub(crate) use self::checker::describe_steps;
 use self::process::{Pool, lock};
 use self::protocol::Program;
 pub(crate) use self::protocol::{MISTAKE, MISTAKE_START, Mistake};

@@ -68,9 +68,10 @@ impl Pool {
     }
 
     pub(super) fn stop(&self) {
-        for Process { mut running, stdin, .. } in lock(&self.idle).drain(..) {
-            // A program that ends with its stdin can remove its temporary files.
-            drop(stdin);
+        // A program that ends with its stdin can remove its temporary files. Close each stdin first, so all end together.
+        let close_stdin = |Process { running, stdout, stderr, .. }| (running, stdout, stderr);
+        let ending: Vec<_> = lock(&self.idle).drain(..).map(close_stdin).collect();
+        for (mut running, _stdout, _stderr) in ending {
             let _ = running.wait_briefly();
         }
     }

@@ -41,7 +41,7 @@ pub(super) fn page(
         pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
 
     let mut sections = vec![
-        ("Timeline", timeline::section(report, others)),
+        ("Timeline", timeline::section(report, &outcome.calls, others)),
         ("Operations", operations(&report.results.stats)),
         ("Findings", findings(report)),
         ("Over time", over_time(&pictures.over_time)),

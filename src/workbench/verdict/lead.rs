@@ -9,8 +9,8 @@ use crate::workbench::text::format::{counted, share};
 use crate::workbench::workload::{Headline, UnknownCause};
 use crate::workbench::world::World;
 
-/// The name of an anomaly whose checker has no headline.
-const WRONG_RESULT: &str = "wrong-result";
+/// The name of an anomaly whose checker has no names of its own.
+pub(crate) const WRONG_RESULT: &str = "wrong-result";
 
 /// The name of [`Reason::CutPlan`].
 pub(crate) const CUT_PLAN: &str = "cut-plan";

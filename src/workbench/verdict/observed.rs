@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::evidence::{NEVER_OBSERVED, READ, successful_reads};
 use crate::workbench::checker::Completion;
-use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, count_successes};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::{Workload, is_program};
 
@@ -64,12 +64,8 @@ impl Observations {
 
     /// For a workload program, the only known effects are the successes of each type.
     fn successes(&mut self, history: &[Invocation]) {
-        let mut has_succeeded = BTreeMap::<_, bool>::new();
-        for invocation in history.iter().filter(|invocation| !invocation.is_probe) {
-            *has_succeeded.entry(invocation.operation.f).or_default() |= invocation.answer().is_some();
-        }
-        for (kind, has_succeeded) in has_succeeded {
-            self.add(&format!("a successful {kind}"), has_succeeded);
+        for (kind, count) in count_successes(history) {
+            self.add(&format!("a successful {kind}"), count > 0);
         }
     }
 

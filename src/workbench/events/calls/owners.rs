@@ -7,11 +7,11 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, Entry, EventKind};
-use crate::workbench::verdict::why::calls::{header, pair};
+use crate::workbench::verdict::why::calls::{header, pair, without_ids};
 use crate::workbench::world::World;
 
 /// In real time, a node can react to an input for this long. In virtual time, it reacts in the same turn.
@@ -36,6 +36,7 @@ pub(super) struct Relations {
     /// The owner of a response is that of its call, so it has none here.
     pub(super) owner: Option<Owner>,
     pub(super) is_response: bool,
+    kind: String,
     /// For a response, its request.
     request: Option<usize>,
     pub(super) expects_response: bool,
@@ -63,7 +64,12 @@ pub(super) fn relations(world: &World) -> Vec<Relations> {
     let entries = world.journal().entries();
     let mut all: Vec<_> = entries
         .iter()
-        .map(|entry| Relations { is_response: header(entry).in_reply_to.is_some(), ..Relations::default() })
+        .map(header)
+        .map(|header| Relations {
+            is_response: header.in_reply_to.is_some(),
+            kind: header.kind,
+            ..Relations::default()
+        })
         .collect();
     for call in pair(entries) {
         let (request, response) = (index(call.request), call.response.map(index));
@@ -261,10 +267,10 @@ impl<'a> Node<'a> {
     /// Returns the owner of a message that follows a timer: a retry, or the end of a sleep.
     fn resumed_request(&mut self, message: usize) -> Option<Owner> {
         if self.open.is_empty() {
-            self.timer_types.insert(header(self.entry(message)).kind);
+            self.timer_types.insert(self.all[message].kind.clone());
         }
         let may_have_slept = self.open.len() == 1 && !self.has_timer_type(message);
-        let repeats = |&call: &usize| self.without_ids(call) == self.without_ids(message);
+        let repeats = |&call: &usize| self.content(call) == self.content(message);
         let mut candidates = self
             .open
             .iter()
@@ -273,13 +279,16 @@ impl<'a> Node<'a> {
         candidates.next().is_none().then_some(Owner { request, is_certain: false })
     }
 
-    fn without_ids(&self, message: usize) -> (Address, &str) {
+    fn content(&self, message: usize) -> (Address, &str) {
         let entry = self.entry(message);
-        (entry.dest, self.all[message].content.get_or_init(|| Value::Object(content(entry)).to_string()))
+        (
+            entry.dest,
+            self.all[message].content.get_or_init(|| Value::from(without_ids(&entry.body)).to_string()),
+        )
     }
 
     fn has_timer_type(&self, message: usize) -> bool {
-        self.timer_types.contains(&header(self.entry(message)).kind)
+        self.timer_types.contains(&self.all[message].kind)
     }
 
     /// Revises the owners of a chain of calls, because the node responded to `request` as soon as the last one had ended.
@@ -296,11 +305,4 @@ impl<'a> Node<'a> {
             self.all[call].owner = is_unclaimed.then_some(Owner { request, is_certain: false });
         }
     }
-}
-
-/// Returns the fields of a body without its ids.
-pub(super) fn content(entry: &Entry) -> Map<String, Value> {
-    let mut fields: Map<_, _> = serde_json::from_str(&entry.body).unwrap_or_default();
-    fields.retain(|name, _| name != "msg_id" && name != "in_reply_to");
-    fields
 }

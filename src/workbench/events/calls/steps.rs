@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::owners::{Relations, content, index, relations};
+use super::owners::{Relations, index, relations};
 use crate::json::text::{beginning, excerpt};
 use crate::time::Instant;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{Seconds, counted};
-use crate::workbench::verdict::why::calls::{arrival, header};
+use crate::workbench::verdict::why::calls::{arrival, header, without_ids};
 use crate::workbench::verdict::why::service::{Effect, Exchange, exchanges};
 use crate::workbench::world::World;
 
@@ -242,7 +242,8 @@ const fn remark(text: String) -> Step {
 
 /// Formats a body as `cas key="sum" from=1 to=2`.
 fn describe(entry: &Entry) -> String {
-    let mut fields: Vec<_> = content(entry).into_iter().filter(|(name, _)| name != "type").collect();
+    let mut fields: Vec<_> =
+        without_ids(&entry.body).into_iter().flatten().filter(|(name, _)| name != "type").collect();
     // A terminal cuts the end of a line.
     fields.sort_by_key(|(name, _)| (name != "key", name == "create_if_not_exists"));
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::runner::{Run, Runner};
 use crate::json::text::beginning;
@@ -19,6 +19,7 @@ use crate::workbench::events::{EventKind, events};
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{printable, seconds};
 use crate::workbench::verdict::why::NO_DUPLICATES;
+use crate::workbench::verdict::why::calls::without_ids;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -155,8 +156,7 @@ impl<'a> Outputs<'a> {
 
 /// Returns the type and the other fields of a body, without ids. Each restart repeats `init_ok`, so that has no content.
 fn content(body: &str) -> Option<String> {
-    let mut fields: Map<String, Value> = serde_json::from_str(body).ok()?;
-    fields.retain(|key, _| key != "msg_id" && key != "in_reply_to");
+    let mut fields = without_ids(body)?;
     let kind = fields.remove("type").unwrap_or_default();
     let kind = kind.as_str().unwrap_or_default();
     (kind != "init_ok").then(|| format!("{kind} {}", Value::Object(fields)))

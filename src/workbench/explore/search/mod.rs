@@ -55,7 +55,7 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::program::count_steps;
+use crate::workbench::history::count_successes;
 use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::is_program;
@@ -285,7 +285,7 @@ impl<'a, O: Observer> Search<'a, O> {
         let mut state = self.state();
         state.findings.add_counts(&tried);
         if is_program(plan.workload) {
-            state.findings.add_steps(count_steps(run.world.history()));
+            state.findings.add_steps(count_successes(run.world.history()));
         }
         if !plan.may_be_reduced() {
             state.findings.add_observed(observed);

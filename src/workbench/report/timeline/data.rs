@@ -19,6 +19,7 @@ use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::fault::{Action, Cut, Links};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Outcome};
 use crate::workbench::report::finished::Report;
@@ -42,7 +43,7 @@ const BODIES_MAX: usize = 32 << 20;
 const BODY_MAX: usize = 500;
 
 /// Returns an object with all data but the operations, the messages and the events.
-pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
+pub(super) fn overview(report: &Report<'_>, calls: &[Calls], lanes: &Lanes) -> String {
     let world = report.world;
     let history = world.history();
     let nodes: Vec<_> = lanes.nodes.iter().map(|&node| Address::Node(node).to_string()).collect();
@@ -65,7 +66,7 @@ pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
         "once": written_once,
         "from": 0,
         "to": lanes.end.as_micros(),
-        "opening": opening(report, lanes.end),
+        "opening": opening(report, calls, lanes.end),
         "lines": line_numbers(&report.results.names),
         "operations": history.len(),
     })

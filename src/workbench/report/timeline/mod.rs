@@ -12,6 +12,7 @@ use self::lanes::Lanes;
 use super::finished::Report;
 use super::html::figure;
 use crate::time::Instant;
+use crate::workbench::events::calls::Calls;
 use crate::workbench::events::events;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::Picture;
@@ -54,7 +55,7 @@ const CANVAS_LABEL: &str = "The operations of each client, and the messages and 
 /// The lanes, the list of events, further pictures of what the checker found, and the list of operations.
 ///
 /// There is no section if there were no operations and no messages.
-pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
+pub(super) fn section(report: &Report<'_>, calls: &[Calls], found: &[Picture]) -> Markup {
     let world = report.world;
     if world.history().is_empty() && world.journal().entries().is_empty() {
         return Markup::default();
@@ -77,7 +78,7 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
                 div #timeline-detail aria-live="polite" {}
             }
 
-            script #timeline-data type="application/json" { (json_lines(|out| write_lines([data::overview(report, &lanes)], out))) }
+            script #timeline-data type="application/json" { (json_lines(|out| write_lines([data::overview(report, calls, &lanes)], out))) }
             script #timeline-operations type="text/plain" { (json_lines(|out| data::write_operations(world, &lanes, out))) }
             script #timeline-messages type="text/plain" { (json_lines(|out| data::write_messages(world, out))) }
             script #timeline-events type="text/plain" { (json_lines(|out| events::write_rows(&events, out))) }

@@ -19,7 +19,7 @@ const MARGIN_MIN: Duration = Duration::from_millis(50);
 /// Returns the first error, its moment, the operations and messages that explain it, and a span of time.
 ///
 /// The span contains them all, except for a final read that has only noticed the damage.
-pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
+pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Option<Json> {
     let Report { world, results, .. } = report;
     if let Some(way) = &results.excess.way {
         return Some(of_way(way));
@@ -38,7 +38,6 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     let is_damage = place.time_us < moment.noticed_us;
     let noticed = focus.operation.map(|index| world.history()[index].interval.invoked).filter(|_| is_damage);
 
-    let calls = report.calls();
     let of_operation = |calls: &Calls| {
         json!({
             "operation": calls.operation,

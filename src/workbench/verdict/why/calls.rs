@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
@@ -133,6 +133,13 @@ pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
 /// The `type`, `msg_id` and `in_reply_to` of a message.
 pub(crate) fn header(entry: &Entry) -> BodyHeader {
     serde_json::from_str(&entry.body).unwrap_or_default()
+}
+
+/// The fields of a body, without `msg_id` and `in_reply_to`. Returns `None` if the body is no object.
+pub(crate) fn without_ids(body: &str) -> Option<Map<String, Value>> {
+    let mut fields: Map<_, _> = serde_json::from_str(body).ok()?;
+    fields.retain(|name, _| name != "msg_id" && name != "in_reply_to");
+    Some(fields)
 }
 
 /// A field of the body of a message.

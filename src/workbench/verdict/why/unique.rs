@@ -1,7 +1,6 @@
 //! Searches the bodies of messages for a number that is unique in the test.
 
-use serde_json::Value;
-
+use super::calls::without_ids;
 use super::evidence::Evidence;
 use crate::time::Instant;
 use crate::workbench::checker::question::Mark;
@@ -30,8 +29,7 @@ impl<'a> Unique<'a> {
         if !body.contains(self.0) || is_socket_body(body) {
             return None;
         }
-        let Ok(Value::Object(fields)) = serde_json::from_str(body) else { return None };
-        let mut fields = fields.into_iter().filter(|(name, _)| !matches!(&**name, "msg_id" | "in_reply_to"));
+        let mut fields = without_ids(body)?.into_iter();
         fields.find(|(_, value)| has_number(&value.to_string(), self.0)).map(|(name, _)| name)
     }
 }
