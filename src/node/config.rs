@@ -28,7 +28,7 @@ pub struct Config {
     /// responds to a closed client, Maelstrom ignores the node for the rest of the test.
     ///
     /// The node counts the responses that it drops. Clients of `lin-kv` time out earlier than others. If the node states no
-    /// limit, a simulation takes the timeout of its clients. Then only a test with `--bin` reports late responses.
+    /// limit, a simulation takes 95 % of its clients' timeout. Then only a test with `--bin` reports late responses.
     pub answer_within: Duration,
     /// The circuit breaker for calls to unresponsive peers, or `None` for no breaker.
     pub breaker: Option<BreakerConfig>,

@@ -67,7 +67,7 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
     ("`lin-kv` returns error 20", &["error_20_for_a_written_key_is_invalid"]),
     ("`txn-rw-register` returns 0", &["transaction_can_list_reads_first_and_return_0_for_a_missing_key"]),
     ("A transaction reads", &["a_read_of_a_value_without_a_write_is_invalid"]),
-    ("A read of a register", &["a_stale_read_is_invalid"]),
+    ("A read of a register", &["a_stale_read_after_fifty_clients_is_invalid"]),
     ("`kafka` returns a message", &["every_flaw_is_found_and_described"]),
     ("`kafka` returns a committed offset", &["every_flaw_is_found_and_described"]),
     (
