@@ -339,9 +339,12 @@ fn a_node_that_refuses_only_repeated_requests_has_recovered() {
     let removal = |id| json!({"at": format!("{id}ms"), "worker": 0, "f": "remove", "value": {"id": id}});
     let operations: Vec<_> = (0..100).map(removal).collect();
     let faults = ["pause n0 at 0.5s for 0.1s"];
-    let plan = json!({"workload": "./w.py", "nodes": 1, "time_limit": "1s", "faults": faults, "operations": operations});
+    let plan = json!({
+        "workload": "./w.py", "nodes": 1, "time_limit": "1s", "requires_progress": true,
+        "faults": faults, "operations": operations,
+    });
     fs::write(root.join("plan.json"), plan.to_string()).unwrap();
-    run_in(root, &format!("explore --plan plan.json --seeds 1 --shrink 0 -w ./w.py {FLAGS}"), 0);
+    run_in(root, &format!("test --plan plan.json -w ./w.py {FLAGS}"), 0);
 }
 
 #[test]
