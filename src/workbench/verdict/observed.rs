@@ -1,6 +1,6 @@
 //! The effects that the operations of a history show. A weak model can allow a node that stores or replicates nothing.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use super::evidence::{NEVER_OBSERVED, READ, successful_reads};
 use crate::workbench::checker::Completion;
