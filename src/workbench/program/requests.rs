@@ -75,7 +75,7 @@ pub(super) struct Lists {
     nodes: Vec<String>,
     /// The number of lists so far.
     index: u64,
-    /// The number of completed operations. Those of a plan come from lists that this generator has not counted.
+    /// The number of completed operations, without probes. Those of a plan come from lists that `index` has not counted.
     completed: u64,
     /// The rest of the list of each worker.
     rests: Vec<VecDeque<Operation>>,
@@ -123,7 +123,7 @@ impl Generator for Lists {
     }
 
     fn completed(&mut self, worker: usize, invocation: &Invocation) {
-        self.completed += 1;
+        self.completed += u64::from(!invocation.is_probe);
         let is_ok = invocation.answer().is_some();
         if invocation.was_sent() && !invocation.is_probe {
             self.last_requests.insert((is_ok, invocation.operation.f), invocation.operation.clone());
