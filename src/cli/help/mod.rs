@@ -40,6 +40,9 @@ const SERVICES: Topic = Topic {
     text: include_str!("services.txt"),
 };
 
+const ERRORS: Topic =
+    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") };
+
 const AGREE: Topic = Topic {
     name: "agree",
     about: "Assertions in a node: agree!, always! and sometimes!",
@@ -51,7 +54,7 @@ const ASSERTIONS: [&str; 2] = ["always", "sometimes"];
 
 const TOPICS: [Topic; 8] = [
     SERVICES,
-    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") },
+    ERRORS,
     Topic {
         name: "data",
         about: "The folder for state that survives a kill",
@@ -93,7 +96,6 @@ pub(in crate::cli) fn with_topics(command: Command, all: &[&'static dyn Workload
 #[derive(Clone)]
 struct Topics {
     pages: Vec<String>,
-    words: BTreeSet<String>,
 }
 
 impl Topics {
@@ -107,15 +109,15 @@ impl Topics {
                 pages.push(name.to_owned());
             }
         }
-        let words = words::names()
-            .chain(ASSERTIONS.map(str::to_owned))
-            .filter(|name| !pages.contains(name))
-            .collect();
-        Self { pages, words }
+        Self { pages }
     }
 
-    fn names(&self) -> impl Iterator<Item = &String> {
-        self.pages.iter().chain(&self.words)
+    /// Returns the pages, and then the words.
+    ///
+    /// This parses `glossary.md` and `verdicts.md`, so a node must not call it at startup.
+    fn names(&self) -> impl Iterator<Item = String> {
+        let words: BTreeSet<_> = words::names().chain(ASSERTIONS.map(str::to_owned)).collect();
+        self.pages.iter().cloned().chain(words.into_iter().filter(|word| !self.pages.contains(word)))
     }
 
     /// Finds a name in any case. The error lists only the pages, because the words would fill a screen.
@@ -123,7 +125,10 @@ impl Topics {
         // A user can copy a word with its punctuation, as in `why:` or `agree!`.
         let name = words::hyphenated(arguments.join(" ").trim_end_matches([':', '!']));
         if let Some(known) = self.names().find(|known| name.eq_ignore_ascii_case(known)) {
-            return Ok(known.clone());
+            return Ok(known);
+        }
+        if is_error_code(&name) {
+            return Ok(ERRORS.name.to_owned());
         }
         let arg = help.get_positionals().next();
         PossibleValuesParser::new(self.names()).parse_ref(help, arg, name.as_ref()).map_err(|mut error| {
@@ -131,6 +136,11 @@ impl Topics {
             error
         })
     }
+}
+
+/// Whether the name is like `error-22` or `22`.
+fn is_error_code(name: &str) -> bool {
+    name.to_ascii_lowercase().trim_start_matches("error-").parse::<u32>().is_ok()
 }
 
 /// Accepts any argument, because it can be one word of a term. [`Topics::find`] checks the whole name.

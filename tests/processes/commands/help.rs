@@ -248,6 +248,14 @@ fn a_term_can_be_typed_as_a_screen_shows_it() {
 }
 
 #[test]
+fn an_error_code_leads_to_the_table_of_errors() {
+    let expected = output(&["help", "errors"]);
+    for words in [&["help", "error", "22"][..], &["help", "Error 13:"], &["help", "20"]] {
+        assert_eq!(output(words), expected);
+    }
+}
+
+#[test]
 fn no_other_topic_hides_a_term_of_the_glossary() {
     let (_, page, _) = output(&["help", "glossary"]);
     let cells = page.lines().filter_map(|line| line.split('|').nth(1));
