@@ -119,9 +119,9 @@ pub struct OwnedReply {
 }
 
 impl OwnedReply {
-    #[inline]
+    #[inline(always)]
     pub(super) fn new(reply: &Reply<'_>) -> Self {
-        Self { body: reply.body.detach(), attempts: reply.attempts, waits: reply.waits }
+        Self { body: reply.body.detach_briefly(), attempts: reply.attempts, waits: reply.waits }
     }
 
     /// The body. Its type is never `error`.
