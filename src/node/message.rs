@@ -1,7 +1,6 @@
 //! Builds messages directly in the output.
 
 use std::mem;
-use std::ops::Range;
 
 use super::fields::builder;
 use super::request::Request;
@@ -75,20 +74,6 @@ impl<'m> Message<'m> {
     #[inline(always)]
     pub(super) const fn will_be_sent(&self) -> bool {
         matches!(self.writer.draft, Draft::Plain | Draft::Deferred { .. })
-    }
-
-    /// Sends a message that was started with an empty type and no fields. `write` appends all members of the body, and
-    /// returns where the type is.
-    #[inline]
-    pub(super) fn send_whole(
-        self,
-        write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
-    ) -> Result<(), RpcError> {
-        if self.will_be_sent() {
-            let members = self.out.line().len() - "\"type\":\"\"".len();
-            self.writer.replace_members(self.out, members, write)?;
-        }
-        self.send()
     }
 
     /// Sends the message, with the next `msg_id`.

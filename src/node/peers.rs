@@ -8,8 +8,7 @@ use serde_core::Serialize;
 use super::cluster::Cluster;
 use super::context::Context;
 use super::core::Core;
-use super::fields::{NewBody, builder, type_name};
-use super::typed::write_whole_body;
+use super::fields::{NewBody, builder};
 use crate::wire::error::RpcError;
 use crate::wire::out::OutBuffer;
 
@@ -75,7 +74,7 @@ impl<H> Context<'_, H> {
     /// # Errors
     /// Code 13 for a body that cannot be sent.
     pub fn broadcast_with(&mut self, body: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
-        let body = NewBody::written(|members| write_whole_body(body, members));
+        let body = NewBody::of(body);
         Broadcast { core: self.core, out: self.out, body }.send()
     }
 }
@@ -95,12 +94,17 @@ impl Broadcast<'_> {
     /// # Errors
     /// Code 13 for a field that cannot be sent. The message is not sent then.
     pub fn send(self) -> Result<(), RpcError> {
-        let Self { core, out, body: NewBody { members, kind } } = self;
-        let kind = type_name(&members.0[kind?]);
-        for peer in core.cluster.iter().flat_map(Cluster::peers) {
-            core.writer.send_members(out, peer, &kind, &members.0);
+        let Self { core: Core { cluster, writer, .. }, out, body } = self;
+        // A node without peers also gets the error.
+        if let Some(error) = body.refusal() {
+            return Err(error.clone());
         }
 
+        for peer in cluster.iter().flat_map(Cluster::peers) {
+            writer.start_call(out, peer.as_bytes(), body.header_kind());
+            writer.append_body(out, &body)?;
+            writer.end(out, b"");
+        }
         Ok(())
     }
 }

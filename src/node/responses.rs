@@ -11,7 +11,6 @@ use super::request::Request;
 use super::tasks::TaskEnd;
 use super::writer::Draft;
 use crate::json::text::excerpt;
-use crate::telemetry::label::Label;
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
 
@@ -46,14 +45,14 @@ impl Core {
         request.is_answered.set(true);
 
         let Some(msg_id) = msg_id else { return self.writer.open.insert_without_address() };
-        let address = ReturnAddress {
-            dest: Label::new(request.src()),
-            msg_id: Label::new(msg_id.as_str()),
-            kind: self.writer.metrics.kind(request.kind()),
-            arrived: self.arrived(),
-            until: self.now + self.config.answer_within,
-        };
-        self.writer.open.insert(address)
+        let kind = self.writer.metrics.kind(request.kind());
+        self.writer.open.insert_with(|address| {
+            address.dest.set(request.src());
+            address.msg_id.set(msg_id.as_str());
+            address.kind = kind;
+            address.arrived = self.arrived();
+            address.until = self.now + self.config.answer_within;
+        })
     }
 
     /// See [`Context::answer`](super::Context::answer).
@@ -108,15 +107,20 @@ impl Core {
             return;
         };
 
-        match response {
-            Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })) => {
-                self.answer_error(deferred, &error, out);
-            }
-            Ok(Answer(body)) => {
-                let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
-                sent.expect("its fields are valid");
-            }
+        match &response {
+            Ok(Answer(body)) => self.answer_body(deferred, body, out),
+            Err(error) => self.answer_error(deferred, error, out),
         }
+    }
+
+    /// Responds to a deferred request with a body, or with the reason why that body cannot be sent.
+    fn answer_body(&mut self, deferred: Deferred, body: &NewBody, out: &mut OutBuffer) {
+        if let Some(error) = body.refusal() {
+            return self.answer_error(deferred, error, out);
+        }
+        let message = self.answer(deferred, body.header_kind(), out);
+        let sent = message.writer.append_body(message.out, body).and_then(|()| message.send());
+        sent.expect("its fields are valid");
     }
 }
 

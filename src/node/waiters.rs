@@ -110,7 +110,7 @@ impl UnsentCall {
     fn allocate() -> Box<Self> {
         Box::new(Self {
             peer: Label::default(),
-            body: NewBody::new(""),
+            body: NewBody::empty(),
             policy: Policy::DEFAULT,
             cancellation: None,
         })

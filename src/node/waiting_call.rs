@@ -1,7 +1,6 @@
 //! Calls in async code: their builder, their future, and the commands that send and cancel them.
 
 use std::fmt;
-use std::ops::Range;
 use std::pin::Pin;
 use std::task::{self, Poll};
 
@@ -9,13 +8,12 @@ use super::call::{CallId, write_forwarded};
 use super::callbacks::Recipient;
 use super::cancellation::cancelled;
 use super::context::{Command, Context};
-use super::fields::{builder, write_kind};
+use super::fields::{BodyKind, NewBody, builder};
 use super::handle::Handle;
 use super::outcome::{CallError, CallOutcome, OwnedReply};
 use super::waiters::{UnsentCall, WaiterKey, WakeUp};
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
-use crate::wire::error::RpcError;
 
 impl<H: 'static> Handle<H> {
     /// Calls a node or service: add fields, then `.await` the reply.
@@ -33,7 +31,13 @@ impl<H: 'static> Handle<H> {
     /// ```
     #[inline]
     pub fn call(&self, peer: &str, kind: &str) -> WaitingCall<H> {
-        WaitingCall::new(self, peer, |members| Ok(write_kind(kind, members)))
+        WaitingCall::new(self, peer, |body| body.fill_with_kind(kind))
+    }
+
+    /// Like [`call`](Self::call), for a constant type that is not empty.
+    #[inline(always)]
+    pub(crate) fn call_constant(&self, peer: &str, kind: &'static str) -> WaitingCall<H> {
+        WaitingCall::new(self, peer, |body| body.kind = BodyKind::Constant(kind))
     }
 
     /// Calls a node with a received body: see [`Context::forward`].
@@ -41,7 +45,7 @@ impl<H: 'static> Handle<H> {
     /// Alternative to [`call_with`](Self::call_with): choose it to pass on a request byte for byte, with
     /// [`Answer::forward`](super::Answer::forward) for its reply.
     pub fn forward(&self, peer: &str, body: Value<'_>) -> WaitingCall<H> {
-        WaitingCall::new(self, peer, |members| write_forwarded(body, members))
+        WaitingCall::new(self, peer, |new| new.fill_with_members(|members| write_forwarded(body, members)))
     }
 }
 
@@ -53,15 +57,11 @@ pub struct WaitingCall<H> {
 }
 
 impl<H: 'static> WaitingCall<H> {
-    /// `write` appends the members of the body to an empty buffer, and returns where the type is.
+    /// `fill` gets a body without members, and has to set its type.
     #[inline(always)]
-    pub(super) fn new(
-        node: &Handle<H>,
-        peer: &str,
-        write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
-    ) -> Self {
+    pub(super) fn new(node: &Handle<H>, peer: &str, fill: impl FnOnce(&mut NewBody)) -> Self {
         let mut request = node.shared.waiters.borrow_mut().new_request(peer);
-        request.body.kind = write(request.body_mut());
+        fill(&mut request.body);
         Self { node: node.clone(), request }
     }
 

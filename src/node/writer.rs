@@ -7,7 +7,7 @@ use foldhash::fast::FixedState;
 
 use super::config::Config;
 use super::deferred::{Deferred, OpenRequests};
-use super::fields::type_name;
+use super::fields::{BodyKind, NewBody, type_name};
 use super::request::Request;
 use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
@@ -172,17 +172,39 @@ impl MessageWriter {
         members
     }
 
-    /// Replaces the members of the unfinished message, which begin at `members`. `write` appends the new members, and
-    /// returns where the type is.
+    /// Adds a body to a message that was started with its [`header_kind`](NewBody::header_kind).
+    ///
+    /// # Errors
+    /// If the body cannot be sent.
+    #[inline(always)]
+    pub(super) fn append_body(&mut self, out: &mut OutBuffer, body: &NewBody) -> Result<(), RpcError> {
+        match &body.kind {
+            BodyKind::Constant(_) => {
+                // Most responses have no fields, and `memcpy` takes time even then.
+                if !body.members.0.is_empty() {
+                    out.line().extend_from_slice(&body.members.0);
+                }
+                Ok(())
+            }
+            BodyKind::Written(kind) => self.replace_members(out, |line| {
+                let start = line.len();
+                line.extend_from_slice(&body.members.0);
+                Ok(start + kind.start..start + kind.end)
+            }),
+            BodyKind::Refused(error) => Err(RpcError::clone(error)),
+        }
+    }
+
+    /// Replaces the members of a message that was started with an empty type, and has no fields. `write` appends the new
+    /// members, and returns where the type is.
     #[inline]
     pub(super) fn replace_members(
         &mut self,
         out: &mut OutBuffer,
-        members: usize,
         write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
     ) -> Result<(), RpcError> {
         let line = out.line();
-        line.truncate(members);
+        line.truncate(line.len() - r#""type":"""#.len());
         let kind = write(line)?;
 
         // Nearly all types are written without escapes.
