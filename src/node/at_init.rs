@@ -4,10 +4,11 @@ use std::{fmt, mem};
 
 use super::cluster::Cluster;
 use super::config::Config;
-use super::context::{Backlog, Context, Continuations};
+use super::context::{Backlog, Context};
 use super::dispatch::{dispatch, recover, settle};
 use super::handler::{Handler, Input, TakeOffer};
 use super::request::Request;
+use super::running::{HandlerBox, Running};
 use crate::assertions::fail_test;
 use crate::store::{BadRecord, Records};
 use crate::wire::error::RpcError;
@@ -50,21 +51,16 @@ pub struct AtInit<H> {
     new: Option<Constructor<H>>,
     records: Records,
     accepts_copies: bool,
+    /// The callbacks of `H` have other types than those of `AtInit<H>`, so the node cannot store them.
     running: Option<Running<H>>,
 }
 
 type Constructor<H> = Box<dyn FnOnce(&Cluster) -> H>;
 
-/// The callbacks of `H` have other types than those of `AtInit<H>`, so the node cannot store them.
-struct Running<H> {
-    handler: H,
-    continuations: Continuations<H>,
-}
-
 impl<H> AtInit<H> {
     /// The handler, or `None` before `init`.
     pub fn get(&self) -> Option<&H> {
-        self.running.as_ref().map(|running| &running.handler)
+        self.running.as_ref().map(|running| running.handler.get())
     }
 
     /// Lets the node start with a copy of a data folder. [`Handler::accepts_copied_data`] of `H` has no effect, because
@@ -77,14 +73,17 @@ impl<H> AtInit<H> {
 
 impl<H> Running<H> {
     /// Returns the handler, and the same turn for its type.
-    fn enter<'a>(&'a mut self, cx: &'a mut Context<'_, AtInit<H>>) -> (&'a mut H, Context<'a, H>) {
+    fn enter<'a>(
+        &'a mut self,
+        cx: &'a mut Context<'_, AtInit<H>>,
+    ) -> (&'a mut HandlerBox<H>, Context<'a, H>) {
         (&mut self.handler, Context { core: cx.core, continuations: &mut self.continuations, out: cx.out })
     }
 }
 
 /// Passes an offer of lines to the handler, once it exists.
 fn take_offer<H: Handler>(
-    at_init: &mut AtInit<H>,
+    at_init: &mut HandlerBox<AtInit<H>>,
     offer: Offer<'_, '_>,
     cx: &mut Context<'_, AtInit<H>>,
 ) -> Uptake {
@@ -113,9 +112,10 @@ impl<H: Handler> Handler for AtInit<H> {
             }
         }
 
-        let mut continuations = Continuations::new(cx.core.config.max_pending);
-        continuations.inbox.wake.clone_from(&cx.continuations.inbox.wake);
-        let running = self.running.insert(Running { handler, continuations });
+        let running = self.running.insert(Running::new(handler, &cx.core.config));
+        if let Some(wake) = cx.continuations.inbox.wake.clone() {
+            running.continuations.set_wake(wake);
+        }
 
         let (handler, mut cx) = running.enter(cx);
         handler.on_init(&mut cx);

@@ -108,14 +108,10 @@ impl<H> Context<'_, H> {
             return Ok(());
         };
 
-        let wake_node = self.continuations.inbox.wake.clone();
         let job = move || {
             let deliver = run();
             drop(in_progress);
             deliver();
-            if let Some(wake_node) = wake_node {
-                wake_node();
-            }
         };
         spawn(Box::new(job))
             .map_err(|error| RpcError::temporarily_unavailable(format!("no thread can be started: {error}")))

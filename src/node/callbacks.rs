@@ -2,6 +2,7 @@
 
 use std::any::{Any, TypeId};
 
+use super::tally::VoteKey;
 use super::waiters::WaiterKey;
 use crate::burst::BurstSlab;
 
@@ -10,6 +11,7 @@ use crate::burst::BurstSlab;
 pub(super) enum Recipient {
     Callback(CallbackKey),
     Waiter(WaiterKey),
+    Vote(VoteKey),
 }
 
 /// A callback in [`Callbacks`]. Its owner has to [take](Callbacks::take) or [discard](Callbacks::discard) it, once.

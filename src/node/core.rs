@@ -54,6 +54,8 @@ pub(super) struct Core {
 }
 
 pub(super) struct Peer {
+    pub(super) id: Rc<str>,
+    /// The id again, for quick comparisons.
     pub(super) name: Label<WHOLE>,
     pub(super) breaker: Option<Breaker>,
 }
@@ -161,7 +163,7 @@ impl Core {
         }
         self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
         let breaker = self.config.breaker.map(Breaker::new);
-        self.peers.push(Peer { name: Label::new(name), breaker });
+        self.peers.push(Peer { id: name.into(), name: Label::new(name), breaker });
     }
 }
 

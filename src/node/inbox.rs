@@ -6,12 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// Commands, the oldest first.
 pub(super) type Queue<C> = Mutex<VecDeque<C>>;
 
+/// Wakes the node's thread from any other thread.
+pub(super) type WakeNode = Arc<dyn Fn() + Send + Sync>;
+
 /// The node's side of the queue.
 pub(super) struct Inbox<C> {
     /// Created by the first [`Context::remote`](super::Context::remote).
     pub(super) queue: Option<Arc<Queue<C>>>,
-    /// Wakes the node's thread from any other thread.
-    pub(super) wake: Option<Arc<dyn Fn() + Send + Sync>>,
+    pub(super) wake: Option<WakeNode>,
     /// Whether the node has taken a command.
     pub(super) was_used: bool,
 }

@@ -1,4 +1,4 @@
-//! A channel for one value, on one thread.
+//! A channel for one value of any type, on one thread: the result of a closure, a condition or a task.
 
 use std::cell::RefCell;
 use std::panic::resume_unwind;
@@ -6,30 +6,28 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-/// `W` identifies the work that produces the value, so that the receiver can cancel it.
-pub(super) fn oneshot<T, W>() -> (Sender<T, W>, Receiver<T, W>) {
-    let shared = Rc::new(RefCell::new(State { value: None, work: None, waker: None }));
+pub(super) fn oneshot<T>() -> (Sender<T>, Receiver<T>) {
+    let shared = Rc::new(RefCell::new(State { value: None, waker: None }));
     (Sender(Rc::clone(&shared)), Receiver(shared))
 }
 
-type Shared<T, W> = Rc<RefCell<State<T, W>>>;
+type Shared<T> = Rc<RefCell<State<T>>>;
 
-struct State<T, W> {
+struct State<T> {
     value: Option<T>,
-    work: Option<W>,
     /// Wakes the receiver.
     waker: Option<Waker>,
 }
 
 /// Sends the value. The receiver wakes when the last sender is gone, and panics if there is no value.
-pub(super) struct Sender<T, W>(Shared<T, W>);
+pub(super) struct Sender<T>(Shared<T>);
 
-pub(super) struct Receiver<T, W>(Shared<T, W>);
+pub(super) struct Receiver<T>(Shared<T>);
 
 /// The panic of a receiver without a value. It continues the panic that has dropped the sender.
 pub(super) struct SenderPanicked;
 
-impl<T, W> Sender<T, W> {
+impl<T> Sender<T> {
     pub(super) fn send(self, value: T) {
         self.0.borrow_mut().value = Some(value);
     }
@@ -43,13 +41,9 @@ impl<T, W> Sender<T, W> {
     pub(super) fn is_awaited(&self) -> bool {
         !self.is_closed() && self.0.borrow().waker.is_some()
     }
-
-    pub(super) fn set_work(&self, work: W) {
-        self.0.borrow_mut().work = Some(work);
-    }
 }
 
-impl<T, W> Receiver<T, W> {
+impl<T> Receiver<T> {
     /// Whether all senders are gone.
     pub(super) fn is_ready(&self) -> bool {
         Rc::strong_count(&self.0) == 1
@@ -65,23 +59,15 @@ impl<T, W> Receiver<T, W> {
         state.waker = Some(cx.waker().clone());
         Poll::Pending
     }
-
-    pub(super) fn take_work(&self) -> Option<W> {
-        self.0.borrow_mut().work.take()
-    }
-
-    pub(super) fn forget_waker(&self) {
-        self.0.borrow_mut().waker = None;
-    }
 }
 
-impl<T, W> Clone for Sender<T, W> {
+impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
         Self(Rc::clone(&self.0))
     }
 }
 
-impl<T, W> Drop for Sender<T, W> {
+impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
         let is_last = Rc::strong_count(&self.0) <= 2;
         if is_last && let Some(waker) = self.0.borrow_mut().waker.take() {
@@ -90,7 +76,7 @@ impl<T, W> Drop for Sender<T, W> {
     }
 }
 
-impl<T, W> Future for Receiver<T, W> {
+impl<T> Future for Receiver<T> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {

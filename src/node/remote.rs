@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 
 use super::context::{Context, RemoteCommand};
-use super::inbox::{Inbox, Queue, lock};
+use super::inbox::{Inbox, Queue, WakeNode, lock};
 
 /// Why a node does not accept a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl std::error::Error for RemoteError {}
 pub struct Remote<H> {
     queue: Weak<Queue<RemoteCommand<H>>>,
     limit: usize,
-    wake: Option<Arc<dyn Fn() + Send + Sync>>,
+    wake: Option<WakeNode>,
 }
 
 impl<H> Remote<H> {

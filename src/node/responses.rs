@@ -1,5 +1,7 @@
 //! Responses to `init` and to deferred requests.
 
+use std::any::Any;
+
 use super::answer::Answer;
 use super::cluster::Cluster;
 use super::core::Core;
@@ -8,7 +10,7 @@ use super::failures::log_failed_task;
 use super::fields::NewBody;
 use super::message::Message;
 use super::request::Request;
-use super::tasks::TaskEnd;
+use super::task_memory::TaskResult;
 use super::writer::Draft;
 use crate::json::text::excerpt;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -87,29 +89,28 @@ impl Core {
         address.until < self.now && !self.writer.peers.contains_key(address.dest.as_str())
     }
 
-    /// Sends the response of a task that has ended.
-    pub(super) fn end_task(&mut self, end: TaskEnd, out: &mut OutBuffer) {
-        let TaskEnd { request, result } = end;
-        let response = match result {
-            Ok(response) => response,
-            Err(panic) => {
-                let text = format!("the task of the request panicked: {}", self.count_panic(&*panic));
-                if let Some(deferred) = request {
-                    self.answer_error(deferred, &RpcError::new(ErrorCode::CRASH, text), out);
-                }
-                return;
-            }
-        };
-        let Some(deferred) = request else {
-            if let Err(error) = response {
-                log_failed_task(&error);
-            }
-            return;
-        };
+    /// Sends the response of a task that has ended, or logs the error of a background task.
+    #[inline(always)]
+    pub(super) fn end_task(&mut self, request: Option<Deferred>, result: &TaskResult, out: &mut OutBuffer) {
+        match (request, result) {
+            (Some(deferred), Ok(Some(Answer(body)))) => self.answer_body(deferred, body, out),
+            (Some(deferred), Err(error)) => self.answer_error(deferred, error, out),
+            (None, Err(error)) => log_failed_task(error),
+            (_, Ok(_)) => {}
+        }
+    }
 
-        match &response {
-            Ok(Answer(body)) => self.answer_body(deferred, body, out),
-            Err(error) => self.answer_error(deferred, error, out),
+    /// Counts the panic of a task, and responds to its request with an error.
+    #[cold]
+    pub(super) fn end_panicked_task(
+        &mut self,
+        request: Option<Deferred>,
+        panic: &(dyn Any + Send),
+        out: &mut OutBuffer,
+    ) {
+        let text = format!("the task of the request panicked: {}", self.count_panic(panic));
+        if let Some(deferred) = request {
+            self.answer_error(deferred, &RpcError::new(ErrorCode::CRASH, text), out);
         }
     }
 

@@ -21,7 +21,7 @@ use crate::wire::error::{ErrorCode, RpcError};
 /// `.await` returns the result of the task, or error 13 if the task was cancelled. After a panic, that error has its text.
 pub struct Task<T> {
     cancellation: Rc<Cancellation>,
-    result: Receiver<Result<T, RpcError>, ()>,
+    result: Receiver<Result<T, RpcError>>,
 }
 
 impl<T> Task<T> {
@@ -61,7 +61,7 @@ impl<H: 'static> Context<'_, H> {
     ///
     /// An error of the task is logged, unless other code has awaited the handle by then.
     ///
-    /// Code that waits starts a task inside [`Handle::with`]. An endless task has to name its result, as this one does:
+    /// Async code starts such a task inside [`Handle::with`]. An endless task has to name its result, as this one does:
     ///
     #[cfg_attr(feature = "serde", doc = "```")]
     #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
@@ -120,7 +120,7 @@ impl<H: 'static> Context<'_, H> {
 
 /// Makes a panic the result of its task. Then the panic continues, so that the node counts it.
 #[cold]
-fn pass_panic<T>(panic: Box<dyn Any + Send>, view: &View, sender: &Sender<Result<T, RpcError>, ()>) -> ! {
+fn pass_panic<T>(panic: Box<dyn Any + Send>, view: &View, sender: &Sender<Result<T, RpcError>>) -> ! {
     let text = format!("the task panicked: {}", first_panic_text(&*panic, view));
     sender.clone().send(Err(RpcError::new(ErrorCode::CRASH, text)));
     resume_unwind(panic)

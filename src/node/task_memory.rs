@@ -1,6 +1,7 @@
 //! The boxes of the futures of tasks. A task reuses the box of an earlier task with the same type of future.
 
 use std::any::{Any, TypeId};
+use std::cell::RefCell;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -12,12 +13,35 @@ const BYTES_KEPT: usize = 256 << 10;
 
 pub(super) type BoxedFuture = Pin<Box<dyn TaskFuture>>;
 
+/// The result of a task. Only the task of a request has an answer.
+pub(super) type TaskResult = Result<Option<Answer>, RpcError>;
+
 /// The future of a task.
 pub(super) trait TaskFuture {
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<Answer, RpcError>>;
+    /// Polls the future, and sets `result` if it has ended.
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>, result: &mut Poll<TaskResult>);
 
     /// Drops the future, and keeps its box.
-    fn recycle(self: Pin<Box<Self>>, memory: &mut TaskMemory);
+    fn recycle(self: Pin<Box<Self>>, memory: &RefCell<TaskMemory>);
+}
+
+/// What the async code of a request or of a background task returns.
+pub(super) trait TaskOutput {
+    fn into_result(self) -> TaskResult;
+}
+
+impl TaskOutput for Result<Answer, RpcError> {
+    #[inline(always)]
+    fn into_result(self) -> TaskResult {
+        self.map(Some)
+    }
+}
+
+impl TaskOutput for Result<(), RpcError> {
+    #[inline(always)]
+    fn into_result(self) -> TaskResult {
+        self.map(|()| None)
+    }
 }
 
 /// The [`EmptyBoxes`] for each type of future.
@@ -28,10 +52,7 @@ type EmptyBoxes<F> = Vec<Pin<Box<Option<F>>>>;
 
 impl TaskMemory {
     #[inline(always)]
-    pub(super) fn pin<F>(&mut self, future: F) -> BoxedFuture
-    where
-        F: Future<Output = Result<Answer, RpcError>> + 'static,
-    {
+    pub(super) fn pin(&mut self, future: impl Future<Output: TaskOutput> + 'static) -> BoxedFuture {
         let mut boxed = self.empty_boxes().pop().unwrap_or_else(|| Box::pin(None));
         boxed.set(Some(future));
         boxed
@@ -52,13 +73,17 @@ impl TaskMemory {
     }
 }
 
-impl<F: Future<Output = Result<Answer, RpcError>> + 'static> TaskFuture for Option<F> {
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        self.as_pin_mut().expect("an empty box belongs to no task").poll(cx)
+impl<F: Future<Output: TaskOutput> + 'static> TaskFuture for Option<F> {
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>, result: &mut Poll<TaskResult>) {
+        if let Poll::Ready(output) = self.as_pin_mut().expect("an empty box belongs to no task").poll(cx) {
+            *result = Poll::Ready(output.into_result());
+        }
     }
 
-    fn recycle(mut self: Pin<Box<Self>>, memory: &mut TaskMemory) {
+    fn recycle(mut self: Pin<Box<Self>>, memory: &RefCell<TaskMemory>) {
+        // A destructor in the future can spawn a task, which needs the memory.
         self.set(None);
+        let mut memory = memory.borrow_mut();
         let boxes = memory.empty_boxes();
         if (boxes.len() + 1) * size_of::<Self>() <= BYTES_KEPT {
             boxes.push(self);
@@ -80,9 +105,11 @@ mod tests {
 
         let mut memory = TaskMemory::default();
         let futures: Vec<_> = (0..=limit).map(|_| memory.pin(done())).collect();
+        let memory = RefCell::new(memory);
         for future in futures {
-            future.recycle(&mut memory);
+            future.recycle(&memory);
         }
+        let mut memory = memory.into_inner();
         assert_eq!(memory.empty_boxes::<Done>().len(), limit);
         assert!(memory.empty_boxes::<Done>().iter().all(|boxed| boxed.is_none()));
 

@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::Poll;
 
+use super::awaited::Awaited;
 use super::handle::Handle;
 use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -55,8 +56,8 @@ impl<H: 'static> Handle<H> {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Ok(output));
             }
-            let sleep = sleep.get_or_insert_with(|| self.start_sleep(limit));
-            Pin::new(sleep).poll(cx).map(|()| Err(TimedOut(limit)))
+            let sleep = sleep.get_or_insert_with(|| Awaited::sleep(self.clone(), limit));
+            Pin::new(sleep).poll(cx).map(|_| Err(TimedOut(limit)))
         })
         .await
     }

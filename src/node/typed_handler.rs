@@ -7,6 +7,7 @@ use super::context::Context;
 use super::dispatch::{run_request, settle};
 use super::handler::{Handler, TakeOffer, unexpected_record};
 use super::request::Request;
+use super::running::HandlerBox;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
 use crate::wire::one_pass::{Offer, Uptake};
@@ -139,7 +140,11 @@ impl<H: TypedHandler> Handler for H {
 
 /// Reads requests in one pass, and does for each what [`take_line`](super::dispatch::take_line) does.
 #[inline(never)]
-fn take_offer<H: TypedHandler>(handler: &mut H, offer: Offer<'_, '_>, cx: &mut Context<'_, H>) -> Uptake {
+fn take_offer<H: TypedHandler>(
+    handler: &mut HandlerBox<H>,
+    offer: Offer<'_, '_>,
+    cx: &mut Context<'_, H>,
+) -> Uptake {
     if cx.core.boundary.is_on() {
         return Uptake::Refused;
     }
@@ -157,7 +162,12 @@ fn take_offer<H: TypedHandler>(handler: &mut H, offer: Offer<'_, '_>, cx: &mut C
             cx.core.writer.counters.lines += 1;
             cx.core.writer.record_received(envelope, true);
             run_request(envelope, cx, |request, cx| {
-                TypedHandler::on_request(handler, body.take().expect("the offer has a body"), request, cx)
+                <H as TypedHandler>::on_request(
+                    handler,
+                    body.take().expect("the offer has a body"),
+                    request,
+                    cx,
+                )
             });
             settle(handler, cx);
             if cx.out.len() < HIGH_WATER { Uptake::Taken } else { Uptake::Full }

@@ -1,39 +1,58 @@
-//! The state that an awaited call shares with the node: its request until it is sent, and then its result.
+//! The state that an awaited call, quorum call or sleep shares with the node.
 //!
-//! The future of a call adds a waiter, and removes it when it takes the result. If the future is dropped earlier, a
-//! command removes the waiter and cancels the call. That command follows the one that sends the call, so no command
-//! and no pending call has the key of a removed waiter.
+//! A future adds a waiter, and removes it when it takes the result. If the future is dropped earlier, a command removes
+//! the waiter and cancels the work. That command follows the one that starts the work, so no command, pending call or
+//! timer has the key of a removed waiter.
 
-use std::ops::{Index, IndexMut};
+use std::mem;
 use std::rc::Rc;
-use std::task::Waker;
+use std::task::{Poll, Waker};
 
 use super::cancellation::Cancellation;
 use super::fields::NewBody;
 use super::outcome::{CallError, OwnedReply};
 use super::spare::{CAPACITY_KEPT, Spare};
+use super::tally::{QuorumKey, Tally};
 use crate::burst::BurstSlab;
 use crate::rpc::pending::CallKey;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
+use crate::timer::TimerKey;
 
-/// The awaited calls of a node.
+/// The work that the tasks of a node wait for, and the memory for further requests.
 pub(super) struct Waiters {
     slab: BurstSlab<Waiter>,
-    spare: Spare<Box<UnsentCall>>,
+    requests: Spare<Box<UnsentCall>>,
+    tallies: Spare<Box<Tally>>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WaiterKey(u32);
 
-/// A call that async code waits for.
-pub(super) struct Waiter {
-    /// `None` until the call is sent.
-    pub(super) call: Option<CallKey>,
-    /// `None` until the future is polled, and after it is dropped.
-    pub(super) wake_up: Option<WakeUp>,
-    /// The box keeps a waiter small.
-    pub(super) result: Option<Result<OwnedReply, Box<CallError>>>,
+pub(super) enum Waiter {
+    Waiting {
+        /// `None` until the work has started.
+        work: Option<Work>,
+        /// `None` until the future is polled, and after it is dropped.
+        wake_up: Option<WakeUp>,
+    },
+    Complete(Completion),
+}
+
+/// Something that the node does for async code.
+#[derive(Clone, Copy)]
+pub(super) enum Work {
+    Call(CallKey),
+    Quorum(QuorumKey),
+    Timer(TimerKey),
+}
+
+/// The result of some [`Work`]. The boxes keep a waiter small.
+pub(super) enum Completion {
+    Reply(OwnedReply),
+    FailedCall(Box<CallError>),
+    Votes(Box<Tally>),
+    Elapsed,
 }
 
 /// How to wake the code that waits.
@@ -54,13 +73,51 @@ pub(super) struct UnsentCall {
 }
 
 impl Waiters {
-    #[inline]
+    #[inline(always)]
     pub(super) fn insert(&mut self) -> WaiterKey {
-        let key = self.slab.insert(Waiter { call: None, wake_up: None, result: None });
-        WaiterKey(u32::try_from(key).expect("a node has fewer than four billion calls"))
+        let key = self.slab.insert(const { Waiter::Waiting { work: None, wake_up: None } });
+        WaiterKey(u32::try_from(key).expect("a node has fewer than four billion waiters"))
     }
 
-    #[inline]
+    /// Records the work that has started for a waiter.
+    #[inline(always)]
+    pub(super) fn set_work(&mut self, key: WaiterKey, started: Work) {
+        if let Waiter::Waiting { work, .. } = &mut self.slab[key.0 as usize] {
+            *work = Some(started);
+        }
+    }
+
+    /// Stores the result, and returns how to wake the code that waits for it.
+    #[inline(always)]
+    pub(super) fn complete(&mut self, key: WaiterKey, completion: Completion) -> Option<WakeUp> {
+        match mem::replace(&mut self.slab[key.0 as usize], Waiter::Complete(completion)) {
+            Waiter::Waiting { wake_up, .. } => wake_up,
+            Waiter::Complete(_) => unreachable!("work ends once"),
+        }
+    }
+
+    /// Removes a waiter that has its result. Otherwise stores how to wake the code that waits.
+    #[inline(always)]
+    pub(super) fn poll(&mut self, key: WaiterKey, new_wake_up: impl FnOnce() -> WakeUp) -> Poll<Completion> {
+        if let Waiter::Waiting { wake_up, .. } = &mut self.slab[key.0 as usize] {
+            *wake_up = Some(new_wake_up());
+            return Poll::Pending;
+        }
+        let Waiter::Complete(completion) = self.slab.remove(key.0 as usize) else {
+            unreachable!("it does not wait")
+        };
+        Poll::Ready(completion)
+    }
+
+    #[inline(always)]
+    pub(super) fn forget_wake_up(&mut self, key: WaiterKey) {
+        if let Waiter::Waiting { wake_up, .. } = &mut self.slab[key.0 as usize] {
+            *wake_up = None;
+        }
+    }
+
+    /// Removes the waiter of a future that was dropped. Drop the result after the borrow: a tally has a closure of the user.
+    #[inline(always)]
     pub(super) fn remove(&mut self, key: WaiterKey) -> Waiter {
         self.slab.remove(key.0 as usize)
     }
@@ -68,40 +125,38 @@ impl Waiters {
     /// Returns a request with an empty body and the default policy.
     #[inline(always)]
     pub(super) fn new_request(&mut self, peer: &str) -> Box<UnsentCall> {
-        let mut request = self.spare.take().unwrap_or_else(UnsentCall::allocate);
+        let mut request = self.requests.take().unwrap_or_else(UnsentCall::allocate);
         request.peer.set(peer);
         request.policy = Policy::DEFAULT;
         request.body_mut().clear();
         request
     }
 
-    #[inline]
-    pub(super) fn recycle(&mut self, mut request: Box<UnsentCall>) {
+    #[inline(always)]
+    pub(super) fn recycle_request(&mut self, mut request: Box<UnsentCall>) {
         if request.body_mut().capacity() <= CAPACITY_KEPT {
-            self.spare.recycle(request);
+            self.requests.recycle(request);
+        }
+    }
+
+    /// Returns a quorum call with an empty body and the default settings.
+    #[inline]
+    pub(super) fn new_tally(&mut self) -> Box<Tally> {
+        self.tallies.take().unwrap_or_else(Tally::allocate)
+    }
+
+    /// Keeps a tally whose [result was taken](Tally::take_result).
+    #[inline]
+    pub(super) fn recycle_tally(&mut self, tally: Box<Tally>) {
+        if tally.is_small() {
+            self.tallies.recycle(tally);
         }
     }
 }
 
 impl Default for Waiters {
     fn default() -> Self {
-        Self { slab: BurstSlab::new(), spare: Spare::new() }
-    }
-}
-
-impl Index<WaiterKey> for Waiters {
-    type Output = Waiter;
-
-    #[inline(always)]
-    fn index(&self, key: WaiterKey) -> &Waiter {
-        &self.slab[key.0 as usize]
-    }
-}
-
-impl IndexMut<WaiterKey> for Waiters {
-    #[inline(always)]
-    fn index_mut(&mut self, key: WaiterKey) -> &mut Waiter {
-        &mut self.slab[key.0 as usize]
+        Self { slab: BurstSlab::new(), requests: Spare::new(), tallies: Spare::new() }
     }
 }
 
@@ -135,8 +190,8 @@ mod tests {
             let mut waiters = Waiters::default();
             let mut request = waiters.new_request("n1");
             *request.body_mut() = vec![0; size];
-            waiters.recycle(request);
-            assert_eq!(waiters.spare.take().is_some(), is_kept);
+            waiters.recycle_request(request);
+            assert_eq!(waiters.requests.take().is_some(), is_kept);
         }
     }
 }

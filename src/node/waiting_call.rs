@@ -1,17 +1,19 @@
-//! Calls in async code: their builder, their future, and the commands that send and cancel them.
+//! Calls in async code: their builder, their future, and the command that sends them.
 
 use std::fmt;
 use std::pin::Pin;
 use std::task::{self, Poll};
 
+use super::awaited::Awaited;
 use super::call::{CallId, write_forwarded};
 use super::callbacks::Recipient;
 use super::cancellation::cancelled;
-use super::context::{Command, Context};
+use super::context::Context;
 use super::fields::{BodyKind, NewBody, builder};
 use super::handle::Handle;
 use super::outcome::{CallError, CallOutcome, OwnedReply};
-use super::waiters::{UnsentCall, WaiterKey, WakeUp};
+use super::shared::Command;
+use super::waiters::{Completion, UnsentCall, WaiterKey, Work};
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
 
@@ -72,13 +74,11 @@ impl<H: 'static> WaitingCall<H> {
     }
 
     /// Queues the request. Unlike `into_future`, this returns a future without a box.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn send(self) -> PendingCall<H> {
         let Self { node, mut request } = self;
-        let waiter = node.shared.waiters.borrow_mut().insert();
         request.cancellation.clone_from(&node.shared.current.borrow());
-        node.shared.push(Command::SendCall(waiter, request));
-        PendingCall { node, waiter: Some(waiter) }
+        PendingCall(Awaited::start(node, |waiter| Command::SendCall(waiter, request)))
     }
 }
 
@@ -107,54 +107,28 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
 }
 
 /// The future of a call. If it is dropped before the result, the call is cancelled.
-pub(crate) struct PendingCall<H> {
-    node: Handle<H>,
-    /// `None` after the result.
-    waiter: Option<WaiterKey>,
-}
+pub(crate) struct PendingCall<H>(Awaited<H>);
 
 impl<H> Future for PendingCall<H> {
     type Output = Result<OwnedReply, CallError>;
 
-    #[inline]
+    #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        let Self { node, waiter } = self.get_mut();
-        let key = waiter.expect("a future is not polled after its end");
-        let mut waiters = node.shared.waiters.borrow_mut();
-        let Some(result) = waiters[key].result.take() else {
-            waiters[key].wake_up = Some(node.shared.wake_up(cx.waker()));
-            return Poll::Pending;
-        };
-
-        *waiter = None;
-        waiters.remove(key);
-        Poll::Ready(result.map_err(|error| *error))
+        Pin::new(&mut self.get_mut().0).poll(cx).map(|completion| match completion {
+            Completion::Reply(reply) => Ok(reply),
+            Completion::FailedCall(error) => Err(*error),
+            _ => unreachable!("the work is a call"),
+        })
     }
-}
-
-impl<H> Drop for PendingCall<H> {
-    #[inline]
-    fn drop(&mut self) {
-        if let Some(waiter) = self.waiter {
-            queue_cancellation(&self.node, waiter);
-        }
-    }
-}
-
-#[cold]
-fn queue_cancellation<H>(node: &Handle<H>, waiter: WaiterKey) {
-    node.shared.waiters.borrow_mut()[waiter].wake_up = None;
-    // This command also runs if its task is cancelled.
-    node.shared.push(Command::CancelCall(waiter));
 }
 
 impl<H> Context<'_, H> {
     /// Runs [`Command::SendCall`].
-    #[inline]
+    #[inline(always)]
     pub(super) fn send_awaited(&mut self, waiter: WaiterKey, mut request: Box<UnsentCall>) {
         // An earlier command in the queue can cancel the task of this command.
         if request.cancellation.take().is_some_and(|task| task.is_cancelled()) {
-            return self.complete_awaited(waiter, Err(CallError::Unsent(cancelled())));
+            return self.fail_call(waiter, CallError::Unsent(cancelled()));
         }
 
         // When the node exits, it waits for the task's request, if there is one, but not for this call.
@@ -162,34 +136,24 @@ impl<H> Context<'_, H> {
         match self.send_body(peer.bytes(), body, policy, Recipient::Waiter(waiter), false) {
             Ok(CallId(call)) => {
                 let mut waiters = self.continuations.tasks.shared.waiters.borrow_mut();
-                waiters[waiter].call = Some(call);
-                waiters.recycle(request);
+                waiters.set_work(waiter, Work::Call(call));
+                waiters.recycle_request(request);
             }
-            Err(error) => self.complete_awaited(waiter, Err(error)),
+            Err(error) => self.fail_call(waiter, error),
         }
     }
 
-    /// Runs [`Command::CancelCall`].
-    pub(super) fn cancel_awaited(&mut self, waiter: WaiterKey) {
-        let waiter = self.continuations.tasks.shared.waiters.borrow_mut().remove(waiter);
-        if let Some(call) = waiter.call {
-            self.cancel_call(CallId(call));
+    /// Passes the outcome of a call to the code that waits for it.
+    #[inline(always)]
+    pub(super) fn complete_call(&mut self, waiter: WaiterKey, outcome: CallOutcome<'_>) {
+        match outcome {
+            Ok(reply) => self.complete_awaited(waiter, Completion::Reply(OwnedReply::new(&reply))),
+            Err(error) => self.fail_call(waiter, error),
         }
     }
 
-    /// Stores the result of a call, and wakes the code that waits for it.
-    pub(super) fn complete_awaited(&mut self, waiter: WaiterKey, outcome: CallOutcome<'_>) {
-        let result = outcome.map(|reply| OwnedReply::new(&reply)).map_err(Box::new);
-        let tasks = &mut self.continuations.tasks;
-        let wake_up = {
-            let waiter = &mut tasks.shared.waiters.borrow_mut()[waiter];
-            waiter.result = Some(result);
-            waiter.wake_up.take()
-        };
-        match wake_up {
-            Some(WakeUp::Task(index)) => tasks.wake(index),
-            Some(WakeUp::Waker(waker)) => waker.wake(),
-            None => {}
-        }
+    #[inline(never)]
+    fn fail_call(&mut self, waiter: WaiterKey, error: CallError) {
+        self.complete_awaited(waiter, Completion::FailedCall(Box::new(error)));
     }
 }

@@ -1,0 +1,119 @@
+//! The state that the tasks of a node can use while they are polled.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
+use std::task::Waker;
+use std::thread;
+
+use super::cancellation::Cancellation;
+use super::cluster::Cluster;
+use super::context::Context;
+use super::tally::Tally;
+use super::task_memory::{BoxedFuture, TaskMemory, TaskOutput};
+use super::view::View;
+use super::waiters::{UnsentCall, WaiterKey, Waiters, WakeUp};
+use crate::time::Duration;
+use crate::wire::error::RpcError;
+
+/// The state that a node shares with its [handles](super::Handle).
+pub(super) struct Shared<H> {
+    /// Commands of tasks, the oldest first.
+    pub(super) commands: RefCell<VecDeque<Command<H>>>,
+    pub(super) waiters: RefCell<Waiters>,
+    /// The handler, while tasks are polled or dropped: see [`HandlerBox`](super::running::HandlerBox).
+    pub(super) handler: RefCell<Option<Box<H>>>,
+    /// Whether a task has used `handler` in this round.
+    pub(super) has_used_handler: Cell<bool>,
+    /// Set before the first task starts.
+    pub(super) node: OnceCell<(Cluster, Rc<View>)>,
+    /// The cancellation of the task whose code runs, if that task has one.
+    pub(super) current: RefCell<Option<Rc<Cancellation>>>,
+    /// The task that was polled last, and the address of its waker.
+    pub(super) polled: Cell<Option<(usize, *const ())>>,
+    memory: RefCell<TaskMemory>,
+    /// Number of tasks, including those whose start is queued.
+    task_count: Cell<usize>,
+    tasks_max: usize,
+}
+
+/// A step of a task that needs the node. Commands run in the order in which they were queued.
+pub(super) enum Command<H> {
+    Run(Closure<H>),
+    SendCall(WaiterKey, Box<UnsentCall>),
+    SendQuorum(WaiterKey, Box<Tally>),
+    StartTimer(WaiterKey, Duration),
+    /// Cancels the work of a future that was dropped, and removes its waiter.
+    Cancel(WaiterKey),
+    Spawn(BoxedFuture),
+}
+
+pub(super) type Closure<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>)>;
+
+impl<H> Shared<H> {
+    pub(super) fn new(tasks_max: usize) -> Self {
+        Self {
+            commands: RefCell::default(),
+            waiters: RefCell::default(),
+            handler: RefCell::default(),
+            has_used_handler: Cell::new(false),
+            node: OnceCell::new(),
+            current: RefCell::default(),
+            polled: Cell::new(None),
+            memory: RefCell::default(),
+            task_count: Cell::new(0),
+            tasks_max,
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn push(&self, command: Command<H>) {
+        self.commands.borrow_mut().push_back(command);
+    }
+
+    /// Returns how to wake the code that polls a future with this waker.
+    #[inline(always)]
+    pub(super) fn wake_up(&self, waker: &Waker) -> WakeUp {
+        match self.polled.get() {
+            Some((index, address)) if address == waker.data() => WakeUp::Task(index),
+            _ => WakeUp::Waker(waker.clone()),
+        }
+    }
+
+    /// Runs code of a task that can be cancelled. Returns its result or its panic.
+    pub(super) fn as_task<T>(
+        &self,
+        cancellation: &Rc<Cancellation>,
+        run: impl FnOnce() -> T,
+    ) -> thread::Result<T> {
+        self.current.replace(Some(Rc::clone(cancellation)));
+        let result = catch_unwind(AssertUnwindSafe(run));
+        self.current.take();
+        result
+    }
+
+    #[inline(always)]
+    pub(super) fn check_room_for_task(&self) -> Result<(), RpcError> {
+        if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(too_many_tasks(self.tasks_max)) }
+    }
+
+    /// Counts a new task, and returns its future in a box.
+    #[inline(always)]
+    pub(super) fn new_task(&self, future: impl Future<Output: TaskOutput> + 'static) -> BoxedFuture {
+        self.task_count.set(self.task_count.get() + 1);
+        self.memory.borrow_mut().pin(future)
+    }
+
+    /// Drops the future of a task that has ended, and keeps its box.
+    #[inline(always)]
+    pub(super) fn drop_task(&self, future: BoxedFuture) {
+        self.task_count.set(self.task_count.get() - 1);
+        future.recycle(&self.memory);
+    }
+}
+
+#[cold]
+fn too_many_tasks(limit: usize) -> RpcError {
+    RpcError::temporarily_unavailable(format!("{limit} tasks run, which is the maximum"))
+}
