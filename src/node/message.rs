@@ -98,6 +98,7 @@ impl<'m> Message<'m> {
     #[inline(never)]
     fn send_other(self) -> Result<(), RpcError> {
         match mem::replace(&mut self.writer.draft, Draft::Plain) {
+            Draft::Plain if self.in_reply_to.is_empty() => self.writer.end_one_way(self.out),
             Draft::Plain => self.writer.end(self.out, self.in_reply_to.as_bytes()),
             Draft::Discarded => {}
             Draft::Refused(error) => return Err(*error),

@@ -103,7 +103,7 @@ impl Broadcast<'_> {
         for peer in cluster.iter().flat_map(Cluster::peers) {
             writer.start_call(out, peer.as_bytes(), body.header_kind());
             writer.append_body(out, &body)?;
-            writer.end(out, b"");
+            writer.end_one_way(out);
         }
         Ok(())
     }

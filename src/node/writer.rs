@@ -8,6 +8,7 @@ use foldhash::fast::FixedState;
 use super::config::Config;
 use super::deferred::{Deferred, OpenRequests};
 use super::fields::{BodyKind, NewBody, type_name};
+use super::one_way::OneWayMessages;
 use super::request::Request;
 use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
@@ -41,6 +42,7 @@ pub(super) struct MessageWriter {
     /// The state of the unfinished [`Message`](super::Message). It is stored here, because each method of a message moves the message.
     pub(super) draft: Draft,
     pub(super) open: OpenRequests,
+    pub(super) one_way: OneWayMessages,
 }
 
 /// Number of headers in the cache.
@@ -77,6 +79,7 @@ impl MessageWriter {
             numbering: Numbering::new(0),
             draft: Draft::Plain,
             open: OpenRequests::new(),
+            one_way: OneWayMessages::default(),
         }
     }
 
@@ -230,6 +233,13 @@ impl MessageWriter {
     pub(super) fn end(&mut self, out: &mut OutBuffer, in_reply_to: &[u8]) {
         self.write_end(out.line(), in_reply_to);
         self.record_sent(out, in_reply_to);
+    }
+
+    /// Ends the unfinished message, which is neither a call nor a response.
+    #[inline(always)]
+    pub(super) fn end_one_way(&mut self, out: &mut OutBuffer) {
+        self.one_way.insert(self.numbering.next);
+        self.end(out, b"");
     }
 
     /// Ends the unfinished message, which is the direct reply to a request.
