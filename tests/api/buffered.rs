@@ -109,6 +109,71 @@ fn a_field_for_an_id_is_read() {
 }
 
 #[test]
+fn deleting_the_tag_changes_no_result() {
+    #[derive(Deserialize, Serialize)]
+    struct Counts {
+        key: String,
+        #[serde(flatten)]
+        counts: BTreeMap<String, i64>,
+    }
+
+    macro_rules! protocol {
+        ($name:ident $(, $tag:meta)?) => {
+            #[derive(Deserialize, Serialize)]
+            #[serde(rename_all = "snake_case" $(, $tag)?)]
+            enum $name {
+                Rest {
+                    key: String,
+                    #[serde(flatten)]
+                    rest: BTreeMap<String, Value>,
+                },
+                Counts(Counts),
+                WithId(Flattened<Counts>),
+                Map(BTreeMap<String, Value>),
+                Any(Value),
+            }
+        };
+    }
+    protocol!(WithTag, tag = "type");
+    protocol!(WithoutTag);
+
+    for kind in ["rest", "counts", "with_id", "map", "any"] {
+        for body in [
+            format!(r#"{{"type":"{kind}","key":"k","n1":7,"msg_id":41}}"#),
+            format!(r#"{{"msg_id":41,"key":"k","type":"{kind}","n1":7}}"#),
+        ] {
+            let mut expected = read::<WithTag>(&body);
+            assert_eq!(expected.as_object_mut().unwrap().remove("type").unwrap(), kind);
+            assert_eq!(read::<WithoutTag>(&body), json!({kind: expected}), "{body}");
+        }
+    }
+}
+
+#[test]
+fn a_flattened_part_of_a_variant_can_have_a_field_for_the_type() {
+    #[derive(Deserialize, Serialize)]
+    struct Header {
+        r#type: Option<String>,
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(rename_all = "snake_case")]
+    enum Plain {
+        Inner(Flattened<Header>),
+        Required {
+            msg_id: u64,
+            #[serde(flatten)]
+            header: Header,
+        },
+    }
+
+    for kind in ["inner", "required"] {
+        let body = format!(r#"{{"type":"{kind}","msg_id":41}}"#);
+        assert_eq!(read::<Plain>(&body), json!({kind: {"type": kind, "msg_id": 41}}));
+    }
+}
+
+#[test]
 fn an_earlier_message_hides_no_id() {
     #[derive(Deserialize, Serialize)]
     struct Set {

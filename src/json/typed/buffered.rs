@@ -1,9 +1,10 @@
 //! Bodies that serde buffers before it reads them: types with `#[serde(tag)]`, `flatten` or `untagged`.
 //!
 //! Such a type does not list its fields. It has to see `msg_id` or `in_reply_to` if it has a field of that name. Otherwise
-//! it must not see them: `deny_unknown_fields` would refuse them, and a flattened map would collect them.
+//! it must not see them: `deny_unknown_fields` would refuse them, and a flattened map would collect them. The same
+//! holds for `type` inside the variant that it has selected.
 //!
-//! So the first valid body of each `type` is probed: it is also read with an id twice. Only a struct with that field
+//! So the first valid body of each `type` is probed: it is also read with such a field twice. Only a struct with that field
 //! reports a duplicate.
 
 use std::any::type_name;
@@ -88,10 +89,23 @@ pub(super) fn remember(shape: Shape, kind: &str, reserved: Reserved) {
     });
 }
 
-/// Finds the reserved fields of a type. `read` reads it from a [`Probe`] with these ids.
-pub(super) fn find_reserved(read: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
-    let has_duplicate = |ids: &[&'static str]| watch_duplicates(|| read(ids)).1;
-    // A struct that requires one id reads its flattened parts only if it gets that id.
+/// Finds the reserved fields of a type. `read` reads it from a body with these reserved fields.
+pub(super) fn find_reserved(is_in_variant: bool, read: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
+    const ID_SETS: [Reserved; 4] = [&[], &["msg_id"], &["in_reply_to"], &["msg_id", "in_reply_to"]];
+
+    let has_duplicate =
+        |first: &[&'static str], rest: &[&'static str]| watch_duplicates(|| read(&[first, rest].concat())).1;
+    // A struct that requires an id reads its flattened parts only if it gets that id.
+    let has_type = !is_in_variant || ID_SETS.iter().any(|ids| has_duplicate(ids, &["type", "type"]));
+    if has_type {
+        find_ids(&|ids| has_duplicate(ids, &["type"]))
+    } else {
+        &find_ids(&|ids| has_duplicate(ids, &[]))[1..]
+    }
+}
+
+/// Returns `type`, and the ids for which a type has a field.
+fn find_ids(has_duplicate: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
     if has_duplicate(&["msg_id", "msg_id"]) {
         if !has_duplicate(&["msg_id", "in_reply_to", "in_reply_to"]) {
             return &["type", "msg_id"];

@@ -146,7 +146,8 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
         let source = Source { text: *line, superseded: &superseded, nans: None };
-        let body = BodyReader { source: &source, members, kind, probe: probe_reserved::<T> };
+        let body =
+            BodyReader { source: &source, members, kind, is_in_variant: false, probe: probe_reserved::<T> };
         match T::deserialize(body) {
             Ok(value) => return Ok(value),
             Err(error) => match after_error(body, error) {
@@ -161,15 +162,15 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
 #[cold]
 fn probe_reserved<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>, shape: Shape) -> Reserved {
     log_remedy(type_name::<T>());
-    let accepts = |ids: &[&'static str]| body.read_probe::<T>(ids, |_| true).is_ok();
-    let reserved = find_reserved(&accepts);
+    let accepts = |reserved: &[&'static str]| body.read_probe::<T>(reserved, true).is_ok();
+    let reserved = find_reserved(body.is_in_variant, &accepts);
 
     // A wrong value can end a probe before the field for an id, so its result says nothing about later bodies.
     let lacks_type = || {
-        let only_type = body.read_probe::<T>(&reserved[1..], |key| key == "\"type\"");
-        only_type.is_err_and(|error| matches!(error.0.expected, Expected::Variants(_)))
+        let only_reserved = body.read_probe::<T>(reserved, false);
+        only_reserved.is_err_and(|error| matches!(error.0.expected, Expected::Variants(_)))
     };
-    if accepts(&reserved[1..]) || lacks_type() || read_untagged::<T>(body).is_some() {
+    if accepts(reserved) || lacks_type() || read_untagged::<T>(body).is_some() {
         remember(shape, body.kind, reserved);
     }
     reserved

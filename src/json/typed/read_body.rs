@@ -24,23 +24,35 @@ pub(super) struct BodyReader<'de, 't> {
     pub(super) members: &'t Members<'de>,
     /// The type of the message.
     pub(super) kind: &'t str,
+    /// Whether `kind` has selected a variant. Its content then gets no field `type`, as with `#[serde(tag)]`, unless it
+    /// has that field.
+    pub(super) is_in_variant: bool,
     /// Probes a [buffered](super::buffered) type. Types share its address only if they have the same code.
     pub(super) probe: fn(BodyReader<'de, '_>, Shape) -> Reserved,
 }
 
 impl<'de> BodyReader<'de, '_> {
-    /// Reads a `T` from these invented ids, and from the members whose quoted keys `keeps` accepts.
+    /// Reads a `T` from these reserved fields, and from the other members if `has_others` is `true`.
+    ///
+    /// Ids are invented. A repeated name is read repeatedly.
     pub(super) fn read_probe<T: Deserialize<'de>>(
         self,
-        ids: &[&'static str],
-        keeps: fn(&str) -> bool,
+        reserved: &[&'static str],
+        has_others: bool,
     ) -> Result<(), Error> {
         // A repeated key of the body would count as a duplicate too.
         let source = &Source { superseded: &superseded(self.text()), ..*self.source };
-        let members = Visible { source, members: self.members.iter(), fields: &["type"] };
-        let members =
-            BodyMembers { source, members: members.filter(|(key, _)| keeps(key.line)), value: Tree::EMPTY };
-        T::deserialize(Probe { kind: self.kind, ids, members }).map(drop)
+        let (types, ids): (Vec<_>, Vec<_>) = reserved.iter().partition(|&&name| name == "type");
+
+        let mut members = Vec::new();
+        if let Some(value) = self.members.find(source.text, "type") {
+            members.resize(types.len(), (Text { line: "\"type\"", escapes: false }, value));
+        }
+        if has_others {
+            members.extend(Visible { source, members: self.members.iter(), fields: &[] });
+        }
+        let members = BodyMembers { source, members: members.into_iter(), value: Tree::EMPTY };
+        T::deserialize(Probe { kind: self.kind, ids: &ids, members }).map(drop)
     }
 
     /// Returns the reserved fields of a buffered type.
@@ -179,9 +191,15 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
 impl<'de> de::Deserializer<'de> for BodyReader<'de, '_> {
     type Error = Error;
 
-    /// Maps and [buffered](super::buffered) types call this method. They need the field `type`.
+    /// Maps and [buffered](super::buffered) types call this method.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let fields = if buffers::<V>() { self.reserved(is_buffer::<V::Value>()) } else { &["type"] };
+        let fields: Reserved = if buffers::<V>() {
+            self.reserved(is_buffer::<V::Value>())
+        } else if self.is_in_variant {
+            &[]
+        } else {
+            &["type"]
+        };
         self.visit(fields, visitor)
     }
 
@@ -254,7 +272,7 @@ impl<'de> EnumAccess<'de> for BodyReader<'de, '_> {
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
         let variant = seed.deserialize(StrDeserializer::new(self.kind));
         let variant = variant.map_err(|error: Error| error.at(KIND, true))?;
-        Ok((variant, self))
+        Ok((variant, Self { is_in_variant: true, ..self }))
     }
 }
 
