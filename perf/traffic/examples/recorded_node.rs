@@ -177,7 +177,7 @@ struct Recorded<const TYPED: bool> {
     reads: Reads,
 }
 
-/// No call times out, although the node is stopped between its slices.
+/// No call times out, although a call can be pending between two slices.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 impl<const TYPED: bool> Recorded<TYPED> {

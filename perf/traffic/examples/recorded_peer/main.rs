@@ -1,8 +1,10 @@
-//! `recorded_peer WORKLOAD PLAN` and `recorded_peer counter` are careful nodes on `serde_json`.
+//! `recorded_peer WORKLOAD PLAN` and `recorded_peer counter|log|fan-out` are careful nodes on `serde_json`.
 //!
-//! They send the same messages as `recorded_node` and `counter_node`. They keep a deadline for each call, but cannot retry.
+//! They send the same messages as `recorded_node`, `counter_node` and `pattern_node`.
+//! They keep a deadline for each call, but cannot retry.
 
 mod node;
+mod patterns;
 mod workloads;
 
 use std::hint::black_box;
@@ -14,7 +16,8 @@ use serde::Deserialize;
 use traffic::recorded::State;
 
 use crate::node::Node;
-use crate::workloads::{Broadcast, Counter, Echo, Ids, Kafka, Pn, Raft, Set, Txn, Workload};
+use crate::patterns::{Counter, FanOut, Log};
+use crate::workloads::{Broadcast, Echo, Ids, Kafka, Pn, Raft, Set, Txn, Workload};
 
 #[derive(Deserialize)]
 struct Envelope<'a, B> {
@@ -23,7 +26,7 @@ struct Envelope<'a, B> {
     body: B,
 }
 
-fn run<W: Workload>(plan: &str) {
+fn run<W: Workload<Call>, Call>(plan: &str) {
     #[derive(Deserialize)]
     struct Init {
         msg_id: u64,
@@ -79,15 +82,17 @@ fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let plan = args.get(1).map_or("", String::as_str);
     match args[0].as_str() {
-        "echo" => run::<Echo>(plan),
-        "unique-ids" => run::<Ids>(plan),
-        "broadcast" => run::<Broadcast>(plan),
-        "g-set" => run::<Set>(plan),
-        "pn-counter" => run::<Pn>(plan),
-        "kafka" => run::<Kafka>(plan),
-        "lin-kv" => run::<Raft>(plan),
-        "txn-list-append" => run::<Txn>(plan),
-        "counter" => run::<Counter>(plan),
+        "echo" => run::<Echo, _>(plan),
+        "unique-ids" => run::<Ids, _>(plan),
+        "broadcast" => run::<Broadcast, _>(plan),
+        "g-set" => run::<Set, _>(plan),
+        "pn-counter" => run::<Pn, _>(plan),
+        "kafka" => run::<Kafka, _>(plan),
+        "lin-kv" => run::<Raft, _>(plan),
+        "txn-list-append" => run::<Txn, _>(plan),
+        "counter" => run::<Counter, _>(plan),
+        "log" => run::<Log, _>(plan),
+        "fan-out" => run::<FanOut, _>(plan),
         other => panic!("unknown workload {other}"),
     }
 }

@@ -10,36 +10,86 @@ use traffic::recorded::{Planned, State};
 
 const TIMEOUT_SECONDS: u64 = 600;
 
-/// A client that waits for the counter.
-#[derive(Clone, Copy, Default)]
-pub struct Waiting {
-    pub client: [u8; 15],
-    pub length: u8,
+type Table<T> = HashMap<u64, T, foldhash::fast::RandomState>;
+
+/// A string of at most `N` bytes, stored without an allocation.
+#[derive(Clone, Copy)]
+pub struct Name<const N: usize> {
+    bytes: [u8; N],
+    length: u8,
+}
+
+impl<const N: usize> Name<N> {
+    pub fn new(text: &[u8]) -> Self {
+        let mut bytes = [0; N];
+        bytes[..text.len()].copy_from_slice(text);
+        Self { bytes, length: text.len().try_into().unwrap() }
+    }
+
+    fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.length.into()]
+    }
+
+    pub fn as_str(&self) -> &str {
+        str::from_utf8(self.as_bytes()).unwrap()
+    }
+}
+
+/// The sender and the `msg_id` of a request.
+#[derive(Clone, Copy)]
+pub struct Client {
+    name: Name<15>,
     pub msg_id: u64,
+}
+
+impl Client {
+    pub fn new(name: &[u8], msg_id: u64) -> Self {
+        Self { name: Name::new(name), msg_id }
+    }
+
+    pub fn name(&self) -> &[u8] {
+        self.name.as_bytes()
+    }
+}
+
+/// A client that waits for the counter.
+#[derive(Clone, Copy)]
+pub struct Waiting {
+    pub client: Client,
     pub delta: Option<i64>,
 }
 
-pub struct Node {
+/// A client that waits for the responses of several peers.
+pub struct Join {
+    pub client: Client,
+    pub sum: i64,
+    pub missing: usize,
+}
+
+pub struct Node<Call = Waiting> {
     pub state: State,
     /// The start of each message, up to its receiver.
     pub head: Vec<u8>,
     pub out: Vec<u8>,
     /// The `msg_id` of the next message.
     next: u64,
-    pub pending: HashMap<u64, Waiting, foldhash::fast::RandomState>,
+    pub pending: Table<Call>,
+    /// The unfinished joins and quorums, by the `msg_id` of their first call.
+    pub joins: Table<Join>,
     /// All calls have the same timeout, so a queue is in order.
     pub deadlines: VecDeque<(Duration, u64)>,
     pub now: Duration,
 }
 
-impl Node {
+impl<Call> Node<Call> {
     pub fn new(state: State) -> Self {
         Self {
             state,
             head: Vec::new(),
             out: Vec::new(),
             next: 0,
-            pending: HashMap::default(),
+            pending: Table::default(),
+            joins: Table::default(),
             deadlines: VecDeque::new(),
             now: Duration::ZERO,
         }
@@ -88,12 +138,29 @@ impl Node {
     }
 
     #[inline(always)]
-    pub fn end_call(&mut self, waiting: Waiting) {
-        self.pending.insert(self.next, waiting);
+    pub fn end_call(&mut self, call: Call) {
+        self.pending.insert(self.next, call);
         self.deadlines.push_back((self.now + Duration::from_secs(TIMEOUT_SECONDS), self.next));
         self.end();
     }
 
+    /// Returns the key of a new join, which needs `missing` responses.
+    #[inline(always)]
+    pub fn start_join(&mut self, client: Client, missing: usize) -> u64 {
+        self.joins.insert(self.next, Join { client, sum: 0, missing });
+        self.next
+    }
+
+    pub fn flush(&mut self) {
+        let mut rest = &self.out[..];
+        while !rest.is_empty() {
+            rest = &rest[rustix::io::write(stdout(), rest).unwrap()..];
+        }
+        self.out.clear();
+    }
+}
+
+impl Node {
     #[inline(always)]
     pub fn call_if_planned(&mut self) {
         if let Some((peer, planned)) = self.state.next_call() {
@@ -131,14 +198,6 @@ impl Node {
                 self.start(peer, r#""cas","key":"root","from":"#).values(0..8).text(r#","to":"#).values(1..9)
             }
         }
-        .end_call(Waiting::default());
-    }
-
-    pub fn flush(&mut self) {
-        let mut rest = &self.out[..];
-        while !rest.is_empty() {
-            rest = &rest[rustix::io::write(stdout(), rest).unwrap()..];
-        }
-        self.out.clear();
+        .end_call(Waiting { client: Client::new(b"", 0), delta: None });
     }
 }

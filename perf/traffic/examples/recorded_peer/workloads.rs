@@ -1,4 +1,4 @@
-//! A flat, borrowed struct for the messages of each workload, and their handlers.
+//! A flat, borrowed struct for the messages of each recording, and their handlers.
 #![allow(clippy::struct_field_names, reason = "the names are those in the messages")]
 
 use std::borrow::Cow;
@@ -10,10 +10,11 @@ use traffic::recorded::{Offsets, Operation, Topology};
 
 use crate::node::{Node, Waiting};
 
-pub trait Workload {
+/// A handler that stores a `Call` for each pending call.
+pub trait Workload<Call = Waiting> {
     type Body<'a>: Deserialize<'a>;
 
-    fn handle(body: Self::Body<'_>, src: &[u8], node: &mut Node);
+    fn handle(body: Self::Body<'_>, src: &[u8], node: &mut Node<Call>);
 }
 
 #[derive(Deserialize)]
@@ -292,53 +293,5 @@ impl Workload for Txn<'_> {
             _ => panic!("unknown type {kind}"),
         }
         node.call_if_planned();
-    }
-}
-
-#[derive(Deserialize)]
-pub struct Counter<'a> {
-    r#type: &'a str,
-    #[serde(default)]
-    msg_id: u64,
-    #[serde(default)]
-    in_reply_to: u64,
-    #[serde(default)]
-    delta: Option<i64>,
-    #[serde(default)]
-    value: i64,
-    #[serde(default)]
-    code: u64,
-}
-
-impl Workload for Counter<'_> {
-    type Body<'a> = Counter<'a>;
-
-    #[inline(always)]
-    fn handle(body: Counter, src: &[u8], node: &mut Node) {
-        let Counter { r#type: kind, msg_id: id, in_reply_to, delta, value, code } = body;
-        let read =
-            |node: &mut Node, waiting| node.start(b"lin-kv", r#""read","key":"sum""#).end_call(waiting);
-        if kind == "add" || kind == "read" {
-            let mut client = [0; 15];
-            client[..src.len()].copy_from_slice(src);
-            return read(node, Waiting { client, length: src.len().try_into().unwrap(), msg_id: id, delta });
-        }
-        let Some(waiting) = node.pending.remove(&in_reply_to) else { return };
-        let client = &waiting.client[..waiting.length.into()];
-        match (kind, code, waiting.delta) {
-            ("read_ok", _, None) | ("error", 20, None) => {
-                node.start(client, r#""read_ok","value":"#).number(value).reply(waiting.msg_id);
-            }
-            ("read_ok", _, Some(delta)) | ("error", 20, Some(delta)) => node
-                .start(b"lin-kv", r#""cas","key":"sum","from":"#)
-                .number(value)
-                .text(r#","to":"#)
-                .number(value + delta)
-                .text(r#","create_if_not_exists":true"#)
-                .end_call(waiting),
-            ("cas_ok", ..) => node.start(client, r#""add_ok""#).reply(waiting.msg_id),
-            ("error", 22, _) => read(node, waiting),
-            _ => node.start(client, r#""error","code":13"#).reply(waiting.msg_id),
-        }
     }
 }
