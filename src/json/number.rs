@@ -54,6 +54,14 @@ fn long_natural(text: &[u8], digits: Range<usize>) -> u64 {
         return eight_digits(values);
     }
 
+    // The `msg_id` of a call usually has two groups.
+    if let Some(&last) = text[digits.clone()].last_chunk::<GROUP>()
+        && let Some(first) = digits_at_end::<GROUP>(text, digits.start..digits.end - GROUP)
+    {
+        let last = eight_digits(u64::from_le_bytes(last) & DIGIT_BITS[GROUP]);
+        return POWERS_OF_TEN[GROUP] * eight_digits(first) + last;
+    }
+
     // The first group has up to seven digits, and all others have eight.
     let (first, groups) = text[digits.clone()].as_rchunks();
     let first = match digits_at_end::<GROUP>(text, digits.start..digits.start + first.len()) {

@@ -1,60 +1,87 @@
 //! The future of a call, a quorum call or a sleep, and how the node completes or cancels it.
 
+use std::mem;
 use std::pin::Pin;
-use std::task::{self, Poll};
+use std::task::{self, Poll, Waker};
 
 use super::call::CallId;
 use super::context::Context;
 use super::handle::Handle;
-use super::shared::Command;
+use super::shared::{Command, Shared};
 use super::timers::{TimerEvent, no_earlier_than_next_tick};
 use super::waiters::{Completion, Waiter, WaiterKey, WakeUp, Work};
 use crate::time::Duration;
 
-/// The future of some [`Work`]. If it is dropped before the result, the work is cancelled.
-pub(super) struct Awaited<H> {
+/// The future of some [`Work`]. Its first poll starts the work. If it is dropped before the result, the work is cancelled.
+pub(super) struct Awaited<H, W> {
     pub(super) node: Handle<H>,
-    /// `None` after the result.
-    waiter: Option<WaiterKey>,
+    stage: Stage<W>,
 }
 
-impl<H> Awaited<H> {
-    /// Adds a waiter, and queues the command that starts its work.
-    #[inline(always)]
-    pub(super) fn start(node: Handle<H>, command: impl FnOnce(WaiterKey) -> Command<H>) -> Self {
-        let waiter = node.shared.waiters.borrow_mut().insert();
-        node.shared.push(command(waiter));
-        Self { node, waiter: Some(waiter) }
-    }
+enum Stage<W> {
+    Unstarted(W),
+    Waiting(WaiterKey),
+    Ended,
+}
 
+/// The description of some [`Work`].
+pub(super) trait NewWork: Unpin {
+    /// Returns the command that starts the work for a waiter.
+    fn into_command<H>(self, waiter: WaiterKey, shared: &Shared<H>) -> Command<H>;
+}
+
+/// A sleep.
+impl NewWork for Duration {
     #[inline(always)]
-    pub(super) fn sleep(node: Handle<H>, delay: Duration) -> Self {
-        Self::start(node, |waiter| Command::StartTimer(waiter, delay))
+    fn into_command<H>(self, waiter: WaiterKey, _: &Shared<H>) -> Command<H> {
+        Command::StartTimer(waiter, self)
     }
 }
 
-impl<H> Future for Awaited<H> {
+impl<H, W> Awaited<H, W> {
+    #[inline(always)]
+    pub(super) const fn new(node: Handle<H>, work: W) -> Self {
+        Self { node, stage: Stage::Unstarted(work) }
+    }
+}
+
+impl<H, W: NewWork> Future for Awaited<H, W> {
     type Output = Completion;
 
     #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Completion> {
-        let Self { node, waiter } = self.get_mut();
-        let key = waiter.expect("a future is not polled after its end");
-        let completion = node.shared.waiters.borrow_mut().poll(key, || node.shared.wake_up(cx.waker()));
-        if completion.is_ready() {
-            *waiter = None;
-        }
-        completion
+        let Self { node: Handle { shared }, stage } = self.get_mut();
+        let waiter = match mem::replace(stage, Stage::Ended) {
+            Stage::Unstarted(work) => start(shared, work, cx.waker()),
+            Stage::Waiting(waiter) => {
+                let completion = shared.waiters.borrow_mut().poll(waiter, || shared.wake_up(cx.waker()));
+                if completion.is_ready() {
+                    return completion;
+                }
+                waiter
+            }
+            Stage::Ended => panic!("a future is not polled after its end"),
+        };
+        *stage = Stage::Waiting(waiter);
+        Poll::Pending
     }
 }
 
-impl<H> Drop for Awaited<H> {
+impl<H, W> Drop for Awaited<H, W> {
     #[inline(always)]
     fn drop(&mut self) {
-        if let Some(waiter) = self.waiter {
+        if let Stage::Waiting(waiter) = self.stage {
             queue_cancellation(&self.node, waiter);
         }
     }
+}
+
+/// Adds a waiter, and queues the command that starts its work.
+#[inline(never)]
+fn start<H>(shared: &Shared<H>, work: impl NewWork, waker: &Waker) -> WaiterKey {
+    let waiter = shared.waiters.borrow_mut().insert(shared.wake_up(waker));
+    shared.push(work.into_command(waiter, shared));
+    waiter
 }
 
 #[inline(never)]

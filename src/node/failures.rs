@@ -151,6 +151,7 @@ impl Core {
     }
 
     /// Responds with an error to deferred requests that were dropped without a response.
+    #[cold]
     pub(super) fn answer_abandoned(&mut self, out: &mut OutBuffer) {
         while let Some((deferred, cause)) = self.writer.open.pop_abandoned() {
             let text = match cause {

@@ -10,6 +10,7 @@ use std::thread;
 use super::cancellation::Cancellation;
 use super::cluster::Cluster;
 use super::context::Context;
+use super::handle::Handle;
 use super::tally::Tally;
 use super::task_memory::{BoxedFuture, TaskMemory, TaskOutput};
 use super::view::View;
@@ -98,11 +99,21 @@ impl<H> Shared<H> {
         if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(too_many_tasks(self.tasks_max)) }
     }
 
-    /// Counts a new task, and returns its future in a box.
+    /// Counts a new task, and returns the future that `start` creates for it.
     #[inline(always)]
-    pub(super) fn new_task(&self, future: impl Future<Output: TaskOutput> + 'static) -> BoxedFuture {
+    pub(super) fn new_task<F>(self: &Rc<Self>, start: impl FnOnce(Handle<H>) -> F) -> BoxedFuture
+    where
+        F: Future<Output: TaskOutput> + 'static,
+    {
+        // A future can be large, and little of it is set at first. The compiler writes only that part into the box, if no
+        // step that can panic lies between the creation of the future and its move.
+        let mut boxed = self.memory.borrow_mut().empty_box();
+        let node = Handle { shared: Rc::clone(self) };
+        assert!(boxed.is_none());
+        boxed.set(Some(start(node)));
+
         self.task_count.set(self.task_count.get() + 1);
-        self.memory.borrow_mut().pin(future)
+        boxed
     }
 
     /// Drops the future of a task that has ended, and keeps its box.

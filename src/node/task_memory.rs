@@ -52,10 +52,8 @@ type EmptyBoxes<F> = Vec<Pin<Box<Option<F>>>>;
 
 impl TaskMemory {
     #[inline(always)]
-    pub(super) fn pin(&mut self, future: impl Future<Output: TaskOutput> + 'static) -> BoxedFuture {
-        let mut boxed = self.empty_boxes().pop().unwrap_or_else(|| Box::pin(None));
-        boxed.set(Some(future));
-        boxed
+    pub(super) fn empty_box<F: 'static>(&mut self) -> Pin<Box<Option<F>>> {
+        self.empty_boxes().pop().unwrap_or_else(|| Box::pin(None))
     }
 
     /// A program has few types of tasks, so the search is linear.
@@ -100,20 +98,19 @@ mod tests {
     #[test]
     fn boxes_are_reused_up_to_the_limit() {
         type Done = Ready<Result<Answer, RpcError>>;
-        let done = || ready(Ok(Answer::new("")));
         let limit = BYTES_KEPT / size_of::<Option<Done>>();
 
-        let mut memory = TaskMemory::default();
-        let futures: Vec<_> = (0..=limit).map(|_| memory.pin(done())).collect();
-        let memory = RefCell::new(memory);
-        for future in futures {
-            future.recycle(&memory);
+        let memory = RefCell::<TaskMemory>::default();
+        let boxes: Vec<_> = (0..=limit).map(|_| memory.borrow_mut().empty_box::<Done>()).collect();
+        for mut boxed in boxes {
+            boxed.set(Some(ready(Ok(Answer::new("")))));
+            boxed.recycle(&memory);
         }
         let mut memory = memory.into_inner();
         assert_eq!(memory.empty_boxes::<Done>().len(), limit);
         assert!(memory.empty_boxes::<Done>().iter().all(|boxed| boxed.is_none()));
 
-        drop(memory.pin(done()));
+        drop(memory.empty_box::<Done>());
         assert_eq!(memory.empty_boxes::<Done>().len(), limit - 1);
     }
 }

@@ -51,13 +51,12 @@ impl<H: 'static> Handle<H> {
     ) -> Result<F::Output, TimedOut> {
         let limit = limit.into();
         let mut future = pin!(future.into_future());
-        let mut sleep = None;
+        let mut sleep = Awaited::new(self.clone(), limit);
         poll_fn(|cx| {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Ok(output));
             }
-            let sleep = sleep.get_or_insert_with(|| Awaited::sleep(self.clone(), limit));
-            Pin::new(sleep).poll(cx).map(|_| Err(TimedOut(limit)))
+            Pin::new(&mut sleep).poll(cx).map(|_| Err(TimedOut(limit)))
         })
         .await
     }

@@ -33,7 +33,7 @@ pub(super) enum Waiter {
     Waiting {
         /// `None` until the work has started.
         work: Option<Work>,
-        /// `None` until the future is polled, and after it is dropped.
+        /// `None` after the future is dropped.
         wake_up: Option<WakeUp>,
     },
     Complete(Completion),
@@ -73,9 +73,10 @@ pub(super) struct UnsentCall {
 }
 
 impl Waiters {
-    #[inline(always)]
-    pub(super) fn insert(&mut self) -> WaiterKey {
-        let key = self.slab.insert(const { Waiter::Waiting { work: None, wake_up: None } });
+    /// Not inlined: with one caller, the slab writes the entry in place.
+    #[inline(never)]
+    pub(super) fn insert(&mut self, wake_up: WakeUp) -> WaiterKey {
+        let key = self.slab.insert(Waiter::Waiting { work: None, wake_up: Some(wake_up) });
         WaiterKey(u32::try_from(key).expect("a node has fewer than four billion waiters"))
     }
 

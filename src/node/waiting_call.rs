@@ -4,7 +4,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::task::{self, Poll};
 
-use super::awaited::Awaited;
+use super::awaited::{Awaited, NewWork};
 use super::call::{CallId, write_forwarded};
 use super::callbacks::Recipient;
 use super::cancellation::cancelled;
@@ -12,7 +12,7 @@ use super::context::Context;
 use super::fields::{BodyKind, NewBody, builder};
 use super::handle::Handle;
 use super::outcome::{CallError, CallOutcome, OwnedReply};
-use super::shared::Command;
+use super::shared::{Command, Shared};
 use super::waiters::{Completion, UnsentCall, WaiterKey, Work};
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
@@ -73,12 +73,10 @@ impl<H: 'static> WaitingCall<H> {
         self
     }
 
-    /// Queues the request. Unlike `into_future`, this returns a future without a box.
+    /// Like `into_future`, but without a box.
     #[inline(always)]
     pub(crate) fn send(self) -> PendingCall<H> {
-        let Self { node, mut request } = self;
-        request.cancellation.clone_from(&node.shared.current.borrow());
-        PendingCall(Awaited::start(node, |waiter| Command::SendCall(waiter, request)))
+        PendingCall(Awaited::new(self.node, self.request))
     }
 }
 
@@ -101,13 +99,20 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output>>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        // A future that is never polled sends nothing.
-        Box::pin(async move { self.send().await })
+        Box::pin(self.send())
     }
 }
 
-/// The future of a call. If it is dropped before the result, the call is cancelled.
-pub(crate) struct PendingCall<H>(Awaited<H>);
+impl NewWork for Box<UnsentCall> {
+    #[inline(always)]
+    fn into_command<H>(mut self, waiter: WaiterKey, shared: &Shared<H>) -> Command<H> {
+        self.cancellation = shared.current.borrow().clone();
+        Command::SendCall(waiter, self)
+    }
+}
+
+/// The future of a call. Its first poll sends the call. If it is dropped before the result, the call is cancelled.
+pub(crate) struct PendingCall<H>(Awaited<H, Box<UnsentCall>>);
 
 impl<H> Future for PendingCall<H> {
     type Output = Result<OwnedReply, CallError>;

@@ -1,10 +1,9 @@
 //! The wakers of tasks, and the order in which woken tasks are polled.
 
-use std::collections::VecDeque;
+use std::ptr;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::sync::{Arc, Mutex};
 use std::task::{Wake, Waker};
-use std::{mem, ptr};
 
 use super::inbox::{WakeNode, lock};
 
@@ -14,12 +13,12 @@ pub(super) struct WakeQueue {
     signals: Vec<(Arc<Signal>, Waker)>,
     woken: Arc<Woken>,
     /// The tasks that the current round polls. Between rounds, the first tasks of the next one.
-    round: VecDeque<usize>,
+    round: Vec<usize>,
 }
 
 /// The tasks whose wakers were called. It has locks, because wakers have to be `Sync`.
 struct Woken {
-    indices: Mutex<VecDeque<usize>>,
+    indices: Mutex<Vec<usize>>,
     /// Whether there is an index. Each message reads this flag, without the lock.
     is_any: AtomicBool,
     /// The [`thread_mark`] of the node's thread. A node is not `Send`.
@@ -43,7 +42,7 @@ impl WakeQueue {
             thread: thread_mark(),
             wake_node: Mutex::default(),
         };
-        Self { signals: Vec::new(), woken: Arc::new(woken), round: VecDeque::new() }
+        Self { signals: Vec::new(), woken: Arc::new(woken), round: Vec::new() }
     }
 
     /// Sets the function that a waker calls on another thread, where it can find the node asleep.
@@ -76,7 +75,7 @@ impl WakeQueue {
             signal.wake_by_ref();
         } else if !signal.is_queued.load(Ordering::Relaxed) {
             signal.is_queued.store(true, Ordering::Relaxed);
-            self.round.push_back(index);
+            self.round.push(index);
         }
     }
 
@@ -85,39 +84,40 @@ impl WakeQueue {
         !self.woken.is_any.load(Ordering::Relaxed) && self.round.is_empty()
     }
 
-    /// Starts a round with the tasks that are woken. Tasks that they wake belong to the next round.
+    /// Passes each task that is woken to `poll`, with its waker. Tasks that these wake belong to the next round.
     #[inline(always)]
-    pub(super) fn start_round(&mut self) {
+    pub(super) fn run_round(&mut self, mut poll: impl FnMut(usize, &Waker)) {
         if self.woken.is_any.load(Ordering::Relaxed) {
             self.take_woken();
         }
+        for &index in &self.round {
+            let (signal, waker) = &self.signals[index];
+            signal.reset();
+            poll(index, waker);
+        }
+        self.round.clear();
     }
 
     #[inline(never)]
     fn take_woken(&mut self) {
         let mut indices = lock(&self.woken.indices);
-        if self.round.is_empty() {
-            mem::swap(&mut *indices, &mut self.round);
-        } else {
-            self.round.append(&mut indices);
-        }
+        self.round.append(&mut indices);
         self.woken.is_any.store(false, Ordering::Relaxed);
     }
+}
 
-    /// Returns the next task of the round, and its waker.
+impl Signal {
+    /// Lets the next wake-up queue the task again.
     #[inline(always)]
-    pub(super) fn pop(&mut self) -> Option<(usize, &Waker)> {
-        let index = self.round.pop_front()?;
-        let (signal, waker) = &self.signals[index];
+    fn reset(self: &Arc<Self>) {
         // The poll has to see the writes of each thread that has found the flag set. Usually the only two references are
-        // ours. Then any such thread has dropped its waker, which releases its writes, and no atomic swap is needed.
-        if Arc::strong_count(signal) == 2 {
+        // those of the queue. Then such a thread has dropped its waker, which releases its writes, and no swap is needed.
+        if Arc::strong_count(self) == 2 {
             fence(Ordering::Acquire);
-            signal.is_queued.store(false, Ordering::Relaxed);
+            self.is_queued.store(false, Ordering::Relaxed);
         } else {
-            signal.is_queued.swap(false, Ordering::AcqRel);
+            self.is_queued.swap(false, Ordering::AcqRel);
         }
-        Some((index, waker))
     }
 }
 
@@ -137,7 +137,7 @@ impl Wake for Signal {
 impl Woken {
     fn push(&self, index: usize) {
         let mut indices = lock(&self.indices);
-        indices.push_back(index);
+        indices.push(index);
         self.is_any.store(true, Ordering::Relaxed);
         drop(indices);
 
@@ -160,14 +160,15 @@ fn thread_mark() -> usize {
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::AtomicUsize;
-    use std::{iter, thread};
+    use std::thread;
 
     use super::*;
 
     /// Returns the indices and wakers of a round.
     fn run_round(queue: &mut WakeQueue) -> (Vec<usize>, Vec<Waker>) {
-        queue.start_round();
-        iter::from_fn(|| queue.pop().map(|(index, waker)| (index, waker.clone()))).unzip()
+        let mut polled = Vec::new();
+        queue.run_round(|index, waker| polled.push((index, waker.clone())));
+        polled.into_iter().unzip()
     }
 
     #[test]

@@ -47,8 +47,9 @@ impl Backoff {
             return self.base.min(self.cap);
         }
 
-        let exponent = i32::try_from(k).unwrap_or(i32::MAX);
-        let without_jitter = self.base.as_micros() as f64 * self.factor.powi(exponent);
+        // `powi` is a call, and most waits are those of a first attempt.
+        let growth = if k == 0 { 1.0 } else { self.factor.powi(i32::try_from(k).unwrap_or(i32::MAX)) };
+        let without_jitter = self.base.as_micros() as f64 * growth;
         let wait = without_jitter * (1.0 + self.jitter * random);
         // The conversion saturates.
         Duration::from_micros(wait as u64).min(self.cap)
