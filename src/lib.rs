@@ -94,11 +94,11 @@
 //! | read a request, and respond | [`TypedHandler::Body`], [`Context::reply_with`] |
 //! | send to one node, or to all | [`Context::message_with`], [`Context::broadcast_with`] |
 //! | respond later | async code in [`Context::wait`], which returns [`Answer::with`] |
-//! | start async code without a request | [`Context::spawn`]; [`Context::start_task`] only to cancel or await it |
+//! | start async code without a request | [`Context::spawn`], [`Handle::spawn`]; [`Context::start_task`] only to cancel or await it |
 //! | call a node | [`Handle::call_with`] in async code |
 //! | wait for several different calls | `try_join` or `try_join_all` of `futures-util`, with `.into_future()` on [each call](Handle::call_with) |
 //! | call all nodes, and go on with a majority | [`Handle::quorum_with`] |
-//! | use the state in async code | [`Handle::with`] |
+//! | use the state in async code | [`Handle::state`]; [`Handle::with`] only if the closure needs `cx` |
 //! | wait for a condition, or with a time limit | [`Handle::until`], [`Handle::timeout`] |
 //! | run code that blocks | [`Handle::blocking`] |
 //! | run something later, or repeatedly | [`Context::after`], [`Context::every`]; [`Handle::sleep`] in async code |

@@ -77,7 +77,7 @@ impl<H, W> Drop for Awaited<H, W> {
 }
 
 /// Adds a waiter, and queues the command that starts its work.
-#[inline(never)]
+#[inline(always)]
 fn start<H>(shared: &Shared<H>, work: impl NewWork, waker: &Waker) -> WaiterKey {
     let waiter = shared.waiters.borrow_mut().insert(shared.wake_up(waker));
     shared.push(work.into_command(waiter, shared));
