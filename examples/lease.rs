@@ -28,9 +28,9 @@ impl Handler for Holder {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         cx.wait(request, async |node| {
             node.until(|this| !this.is_busy).await;
-            node.with(|this, _| this.is_busy = true).await;
+            node.state(|this| this.is_busy = true);
             let id = next_id(&node).await;
-            node.with(|this, _| this.is_busy = false).await;
+            node.state(|this| this.is_busy = false);
             Ok(Answer::with(&Response::GenerateOk { id: id? }))
         })
     }
@@ -38,11 +38,11 @@ impl Handler for Holder {
 
 async fn next_id(node: &Handle<Holder>) -> Result<u64, RpcError> {
     let kv = Kv::<Lin, _>::new(node);
-    let (until, date) = node.with(|this, cx| (this.until, cx.date())).await;
-    let now = Duration::from(date.duration_since(UNIX_EPOCH).unwrap_or_default());
+    let until = node.state(|this| this.until);
+    let now = Duration::from(node.date().duration_since(UNIX_EPOCH).unwrap_or_default());
     if until < now + LEASE / 2 {
         take_lease(&kv, node.cluster().id(), now).await?;
-        node.with(move |this, _| this.until = now + LEASE).await;
+        node.state(|this| this.until = now + LEASE);
     }
 
     let id = kv.read_or("counter", 0).await?;

@@ -102,7 +102,7 @@ impl Paxos {
 /// Proposes the token for one number after the other, until it is chosen.
 async fn generate(node: &Handle<Paxos>, token: Token) -> Result<Answer, RpcError> {
     loop {
-        let number = node.with(|this, _| this.take_number()).await;
+        let number = node.state(Paxos::take_number);
         if decide(node, number, token).await == token {
             return Ok(Answer::with(&Response::GenerateOk { id: number }));
         }

@@ -160,14 +160,14 @@ impl Replica {
 
 async fn read(node: Handle<Replica>, key: u64) -> Result<Answer, RpcError> {
     node.timeout(Duration::from_secs(2), node.until(move |this| !this.is_locked(key))).await?;
-    let value = node.with(move |this, _| this.values.get(&key).copied()).await;
+    let value = node.state(|this| this.values.get(&key).copied());
     let value = value.ok_or_else(|| RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "no such key"))?;
     Ok(Answer::with(&Reply::ReadOk { value }))
 }
 
 async fn write(node: Handle<Replica>, key: u64, from: Option<i64>, to: i64) -> Result<Answer, RpcError> {
     let id = node.with(|_, cx| cx.rng().u64(..)).await;
-    node.with(move |this, _| this.voting.insert(id)).await;
+    node.state(|this| this.voting.insert(id));
     let write = Write { id, coordinator: node.cluster().id().to_owned(), key, from, to };
     let votes = node.quorum_with(&Message::Prepare { write }).needs(node.cluster().nodes().len()).await;
 

@@ -31,7 +31,7 @@ impl TypedHandler for Broadcast {
                 }
                 let started = cx.spawn(async move |node| {
                     if node.call_with(&peer, &Body::Gossip { messages: messages.clone() }).await.is_ok() {
-                        node.with(move |this, _| this.acknowledge(&peer, messages)).await;
+                        node.state(|this| this.acknowledge(&peer, messages));
                     }
                     Ok(())
                 });

@@ -50,7 +50,7 @@ pub fn read_directly(request: &Request, cx: &mut Cx) -> Result {
 pub fn add_with_state(delta: i64, request: &Request, cx: &mut Cx) -> Result {
     cx.wait(request, async move |node| {
         let sum = Kv::<Lin, _>::new(&node).update(KEY, 0, |sum: &i64| sum + delta).await?;
-        node.with(move |this, _| this.cache = sum).await;
+        node.state(|this| this.cache = sum);
         Ok(Answer::with(&Outgoing::AddOk))
     })
 }
@@ -59,7 +59,7 @@ pub fn add_with_state(delta: i64, request: &Request, cx: &mut Cx) -> Result {
 pub fn read_with_state(request: &Request, cx: &mut Cx) -> Result {
     cx.wait(request, async move |node| {
         let value = Kv::<Lin, _>::new(&node).read_or(KEY, 0).await?;
-        let value = node.with(move |this, _| this.cache.max(value)).await;
+        let value = node.state(|this| this.cache.max(value));
         Ok(Answer::with(&Outgoing::ReadOk { value }))
     })
 }
