@@ -286,6 +286,50 @@ fn a_call_that_is_awaited_directly_allocates_only_the_box_of_its_future() {
 }
 
 #[test]
+fn the_state_a_timeout_and_a_spawned_task_allocate_nothing() {
+    let handler = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            node.spawn(async |_| Ok(()))?;
+            let kv = Kv::<Lin, _>::new(&node);
+            let value: i64 = node.timeout(Duration::from_secs(5), kv.read("x")).await??;
+            Ok(messenger::Answer::new("read_ok").field("value", node.state(|_| value)))
+        })
+    });
+    assert_eq!(allocations_per_request(handler, true), 0);
+}
+
+/// The box of its future, and the lists `accepted` and `pending`.
+#[test]
+fn a_quorum_call_allocates_three_times() {
+    let handler = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            let call = node.quorum("vote").to(node.cluster().peers()).needs(2);
+            let votes = call.accept(|reply| reply.body.kind == "vote_ok").await?;
+            Ok(messenger::Answer::new("write_ok").field("pending", votes.pending.len()))
+        })
+    });
+    let mut node = Node::new(handler, Config::default());
+    let line =
+        |src: &str, fields: &str| format!(r#"{{"src":"{src}","dest":"n1","body":{{{fields}}}}}"#) + "\n";
+    let init = line("c0", r#""type":"init","node_id":"n1","node_ids":["n1","n2","n3","n4","n5"]"#);
+    node.handle_bytes(Instant::START, init.as_bytes());
+
+    let mut allocations = 0;
+    for request in 0..2000 {
+        let mut input = line("c1", r#""type":"write","msg_id":1"#);
+        for peer in 0..4 {
+            let fields = format!(r#""type":"vote_ok","in_reply_to":{}"#, 5 * request + peer);
+            input += &line(&format!("n{}", peer + 2), &fields);
+        }
+        let before = ALLOCATIONS.get();
+        let output = node.handle_bytes(Instant::START, input.as_bytes());
+        allocations = ALLOCATIONS.get() - before;
+        assert!(String::from_utf8_lossy(output).contains(r#""pending":2"#));
+    }
+    assert_eq!(allocations, 3);
+}
+
+#[test]
 fn a_cancelled_call_leaves_no_memory() {
     let handler = messenger::handler_fn(|_, cx| {
         cx.spawn(async |node| {

@@ -11,6 +11,7 @@ mod config;
 mod endings;
 mod errors;
 mod failures;
+mod handle_state;
 mod manual;
 mod node;
 mod panics;

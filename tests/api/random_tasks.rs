@@ -1,8 +1,8 @@
-//! Random tasks with calls, timeouts, retries, joins and cancellations send the messages that release 0.1.8 sends.
+//! Random tasks with calls, timeouts, retries, joins and cancellations send the messages that earlier releases send.
 //!
 //! A seed repeats a simulated test only as long as tasks wake in the same order.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
@@ -12,7 +12,7 @@ use futures_util::future::{LocalBoxFuture, join_all, select, try_join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use messenger::kv::{Kv, Lin};
-use messenger::node::{Node, WaitingCall};
+use messenger::node::{NoQuorum, Node, QuorumCall, Votes, WaitingCall};
 use messenger::{
     Answer, Config, Context, Duration, Handle, Handler, Instant, Policy, Request, RpcError, Task,
 };
@@ -21,8 +21,21 @@ use serde_json::{Value, json};
 const SEEDS: u64 = 200;
 const REQUESTS: usize = 30;
 
-/// The hash of all messages and their times, from this file at commit 50129612.
-const RELEASED_HASH: u64 = 13_791_824_501_088_799_983;
+/// The steps that tasks can draw. Each set includes those before it.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Steps {
+    Calls,
+    /// Also conditions, periodic timers, and quorum calls with all settings.
+    Quorums,
+    /// Also `Handle::state` and `Handle::spawn`.
+    State,
+}
+
+thread_local! {
+    static STEPS: Cell<Steps> = const { Cell::new(Steps::Calls) };
+    /// The sum of all that tasks have added to [`Random::sum`].
+    static ADDED: Cell<i64> = const { Cell::new(0) };
+}
 
 type Step = LocalBoxFuture<'static, Result<i64, RpcError>>;
 
@@ -32,6 +45,7 @@ struct Random {
     /// Calls that one task has sent, and that another one can await.
     handed_over: Rc<RefCell<Vec<Step>>>,
     count: i64,
+    sum: i64,
 }
 
 impl Handler for Random {
@@ -51,6 +65,12 @@ impl Handler for Random {
             }
             Ok(Answer::new("done").field("value", value))
         })
+    }
+
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        if STEPS.get() >= Steps::Quorums {
+            cx.broadcast("turn").field("count", self.count).send().unwrap();
+        }
     }
 }
 
@@ -80,7 +100,12 @@ async fn poll_once(step: &mut Step) {
 }
 
 fn step(node: &Handle<Random>, rng: &mut Rng, depth: u8) -> Step {
-    if depth == 0 || rng.u8(..4) == 0 {
+    if STEPS.get() >= Steps::State && rng.u8(..4) == 0 {
+        let inner = step(node, rng, depth.saturating_sub(1));
+        state_step(node.clone(), rng.fork(), inner).boxed_local()
+    } else if STEPS.get() >= Steps::Quorums && rng.u8(..5) == 0 {
+        quorum_step(node.clone(), rng.fork()).boxed_local()
+    } else if depth == 0 || rng.u8(..4) == 0 {
         single_step(node.clone(), rng.fork()).boxed_local()
     } else {
         combined_steps(node.clone(), rng.fork(), depth - 1).boxed_local()
@@ -105,6 +130,82 @@ async fn single_step(node: Handle<Random>, mut rng: Rng) -> Result<i64, RpcError
         this.count
     });
     Ok(next.await)
+}
+
+fn configure<S>(mut call: QuorumCall<S>, rng: &mut Rng) -> QuorumCall<S> {
+    if rng.bool() {
+        call = call.to((0..rng.u8(..5)).map(|_| rng.choice(["n1", "n2", "n3", "n9", "lin-kv"]).unwrap()));
+    }
+    if rng.bool() {
+        call = call.needs(rng.usize(..4));
+    }
+    if rng.bool() {
+        call = call.accept(|reply| reply.body.integer("value").is_ok_and(|value| value % 3 > 0));
+    }
+    if rng.bool() { call } else { call.policy(Policy::repeat(2, delay(rng))) }
+}
+
+/// Returns the nodes in each list, in their order.
+fn describe(result: Result<Votes, NoQuorum>) -> String {
+    let is_reached = result.is_ok();
+    let Votes { accepted, rejected, failed, pending, .. } = result.unwrap_or_else(|error| error.votes);
+    let [accepted, rejected] =
+        [accepted, rejected].map(|list| list.into_iter().map(|(node, _)| node).collect::<Vec<_>>());
+    format!("{is_reached} {accepted:?} {rejected:?} {failed:?} {pending:?}")
+}
+
+async fn quorum_step(node: Handle<Random>, mut rng: Rng) -> Result<i64, RpcError> {
+    match rng.u8(..5) {
+        0 => {
+            let start = node.with(move |_, cx| {
+                configure(cx.quorum("vote"), &mut rng).then(|_, result, cx| {
+                    cx.message("n2", "ended").field("votes", describe(result)).send().unwrap();
+                });
+            });
+            start.await;
+        }
+        1 => {
+            let goal = node.with(|this, _| this.count + 1).await;
+            node.timeout(delay(&mut rng), node.until(move |this| this.count >= goal)).await?;
+        }
+        2 => {
+            let period = delay(&mut rng);
+            let start = node.with(move |_, cx| {
+                let timer = cx.every(period, |this, _| this.count += 1);
+                cx.after(Duration::from_millis(50), move |_, cx| _ = cx.cancel(timer));
+            });
+            start.await;
+        }
+        _ => {
+            let votes = describe(configure(node.quorum("vote"), &mut rng).await);
+            node.with(|_, cx| cx.message("n2", "ended").field("votes", votes).send()).await?;
+        }
+    }
+    Ok(0)
+}
+
+async fn state_step(node: Handle<Random>, mut rng: Rng, inner: Step) -> Result<i64, RpcError> {
+    /// Adds to the sum when it is dropped, also by a cancellation or a timeout.
+    struct Adder(Handle<Random>, i64);
+
+    impl Drop for Adder {
+        fn drop(&mut self) {
+            ADDED.set(ADDED.get() + self.1);
+            self.0.state(|this| this.sum += self.1);
+        }
+    }
+
+    let _adder = Adder(node.clone(), rng.i64(1..100));
+    assert_eq!(node.state(|this| this.sum), ADDED.get());
+    match rng.u8(..3) {
+        0 => node.state(|this| this.tasks.pop()).iter().for_each(Task::cancel),
+        1 => node.spawn(async |_| inner.await.map(drop))?,
+        _ => return inner.await,
+    }
+    Ok(node.state(|this| {
+        this.count += rng.i64(1..3);
+        this.count
+    }))
 }
 
 async fn combined_steps(node: Handle<Random>, mut rng: Rng, depth: u8) -> Result<i64, RpcError> {
@@ -157,6 +258,7 @@ fn responses(call: &Value, rng: &mut Rng) -> Vec<String> {
 
 /// Returns all messages of the node, and the time and the number of pending calls after each turn.
 fn run(seed: u64) -> String {
+    ADDED.set(0);
     let mut rng = Rng::with_seed(seed);
     let max_pending = rng.choice([8, 1000]).unwrap();
     let config = Config { max_pending, answer_within: Duration::from_secs(3600), ..Config::default() };
@@ -178,7 +280,7 @@ fn run(seed: u64) -> String {
         let input = in_transit.split_off(rng.usize(..=in_transit.len())).concat();
         let output = String::from_utf8(node.handle_bytes(now, input.as_bytes()).to_vec()).unwrap();
         for message in output.lines().map(|line| line.parse::<Value>().unwrap()) {
-            if message["dest"] != "c1" {
+            if message["dest"] != "c1" && message["body"]["type"] != "turn" {
                 in_transit.extend(responses(&message, &mut rng));
             }
         }
@@ -187,11 +289,13 @@ fn run(seed: u64) -> String {
     }
 
     assert_eq!((node.pending_calls(), node.counters().panics, node.is_idle()), (0, 0, true), "seed {seed}");
+    assert_eq!(node.handler().sum, ADDED.get(), "seed {seed}");
     turns.concat()
 }
 
-#[test]
-fn random_tasks_send_the_released_messages_and_leave_no_call() {
+/// Returns the hash of all messages and their times.
+fn hash_of_messages(steps: Steps) -> u64 {
+    STEPS.set(steps);
     let messages: String = (0..SEEDS).map(run).collect();
     assert_eq!(messages.matches(r#""dest":"c1""#).count() as u64, SEEDS * REQUESTS as u64);
     for ending in ["done", "was cancelled", "no result within", "after 3 attempts", "calls are pending"] {
@@ -199,5 +303,22 @@ fn random_tasks_send_the_released_messages_and_leave_no_call() {
     }
 
     let fnv = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    assert_eq!(messages.bytes().fold(0xcbf2_9ce4_8422_2325, fnv), RELEASED_HASH);
+    messages.bytes().fold(0xcbf2_9ce4_8422_2325, fnv)
+}
+
+/// The hash is that of commit 50129612.
+#[test]
+fn random_tasks_send_the_released_messages_and_leave_no_call() {
+    assert_eq!(hash_of_messages(Steps::Calls), 13_791_824_501_088_799_983);
+}
+
+/// The hash is that of commit 2ef96b3f.
+#[test]
+fn random_quorums_and_conditions_send_the_released_messages() {
+    assert_eq!(hash_of_messages(Steps::Quorums), 16_360_498_371_312_134_764);
+}
+
+#[test]
+fn random_tasks_with_the_state_lose_no_change_and_repeat() {
+    assert_eq!(hash_of_messages(Steps::State), hash_of_messages(Steps::State));
 }

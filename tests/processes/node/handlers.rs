@@ -55,6 +55,36 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
     assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
 }
 
+#[test]
+fn a_waker_on_another_thread_wakes_the_node() {
+    let mut node = start(&mut example("misbehaving"));
+    // A report of metrics also wakes the node, but only once if no further line arrives.
+    for _ in 0..20 {
+        let response = message(&node.request(&request(r#""wake_from_thread""#)));
+        assert_eq!(response["body"]["type"], "wake_from_thread_ok");
+    }
+}
+
+#[test]
+fn only_the_first_response_of_a_type_to_a_one_way_message_is_logged() {
+    let mut node = start(&mut example("misbehaving"));
+    for (kind, response) in [("cancelled_call", "late_ok"), ("one_way", "vote_ok"), ("one_way", "vote_ok")] {
+        let sent = message(&node.request(&request(&format!("{kind:?}"))));
+        assert_eq!(message(&node.line())["dest"], "c1");
+        let body = json!({"type": response, "in_reply_to": sent["body"]["msg_id"]});
+        node.send(&json!({"src": "n2", "dest": "n1", "body": body}).to_string());
+    }
+    node.request(&request(r#""allocate""#));
+
+    let lines = lines_after_a_kill(node);
+    assert_eq!(lines.len(), 1, "{lines:?}");
+    assert!(
+        lines[0].starts_with(r#"messenger: info: dropped "vote_ok" from "n2", a response to a one-way"#),
+        "{lines:?}"
+    );
+    assert!(lines[0].contains("`call_with`"));
+}
+
 /// Waits until the next signal counts as a second one: the node has not run for longer than the 250 ms of the rule.
 #[cfg(target_os = "linux")]
 fn wait_until_the_signal_is_old(node: &Node) {
