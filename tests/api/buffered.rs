@@ -174,6 +174,43 @@ fn a_flattened_part_of_a_variant_can_have_a_field_for_the_type() {
 }
 
 #[test]
+fn a_variant_that_fails_without_the_type_gets_it() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(tag = "op")]
+    enum Operation {
+        Ping,
+        Log { r#type: String },
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(try_from = "Value")]
+    struct Converted(Value);
+
+    impl TryFrom<Value> for Converted {
+        type Error = &'static str;
+
+        fn try_from(body: Value) -> Result<Self, Self::Error> {
+            body.get("type").cloned().map(Self).ok_or("no type")
+        }
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(rename_all = "snake_case")]
+    enum Plain {
+        Admin(Flattened<Operation>),
+        Converted(Converted),
+        Counts(BTreeMap<String, u8>),
+    }
+
+    assert_eq!(read::<Plain>(r#"{"type":"admin","op":"Ping","msg_id":1}"#)["admin"]["op"], "Ping");
+    assert_eq!(read::<Plain>(r#"{"type":"admin","op":"Log","msg_id":1}"#)["admin"]["type"], "admin");
+    assert_eq!(read::<Plain>(r#"{"type":"converted","msg_id":1}"#)["converted"], "converted");
+
+    let error = read::<Plain>(r#"{"type":"counts","n1":true,"msg_id":1}"#).to_string();
+    assert!(error.contains("body.n1"), "{error}");
+}
+
+#[test]
 fn an_earlier_message_hides_no_id() {
     #[derive(Deserialize, Serialize)]
     struct Set {

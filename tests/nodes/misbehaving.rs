@@ -1,7 +1,6 @@
 //! A node whose requests make it work, allocate, loop, log, panic or signal itself. With the argument `loop`, `main` does not return.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::Poll;
 use std::thread::{self, sleep};
 use std::time::{self, Instant};
 
@@ -26,23 +25,6 @@ fn signal() {
     raise(SIGTERM).expect("it is a signal");
 }
 
-/// Waits until another thread has called the waker of the task, when the node sleeps.
-async fn wait_for_thread() {
-    let mut is_started = false;
-    let poll = |cx: &mut std::task::Context<'_>| {
-        if std::mem::replace(&mut is_started, true) {
-            return Poll::Ready(());
-        }
-        let waker = cx.waker().clone();
-        thread::spawn(|| {
-            sleep(std::time::Duration::from_millis(20));
-            waker.wake();
-        });
-        Poll::Pending
-    };
-    std::future::poll_fn(poll).await;
-}
-
 impl Handler for Misbehaving {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
@@ -63,17 +45,6 @@ impl Handler for Misbehaving {
                     let _ = node.call("n2", "read").policy(policy).await;
                     Ok(Answer::new("call_ok").field("millis", start.elapsed().as_millis()))
                 });
-            }
-            "wake_from_thread" => {
-                return cx.wait(request, async |_| {
-                    wait_for_thread().await;
-                    Ok(Answer::new("wake_from_thread_ok"))
-                });
-            }
-            "one_way" => cx.message("n2", "vote").send()?,
-            "cancelled_call" => {
-                let call = cx.call("n2", "vote").start(|_, _, _| ())?;
-                cx.cancel_call(call);
             }
             "allocate" => drop(std::hint::black_box(vec![vec![1_u8; 1000]; 6000])),
             "log" => (0..request.integer("count")?).for_each(|number| info!("line {number}")),

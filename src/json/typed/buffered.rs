@@ -39,6 +39,8 @@ pub(super) struct Shape {
     pub(super) reader: usize,
     /// For an `untagged` enum, a hash of the keys, which select its variant. Otherwise 0.
     pub(super) keys: u64,
+    /// Whether the Rust type gets the field `type` only if it declares it.
+    pub(super) hides_type: bool,
 }
 
 /// The result of a probe.
@@ -90,13 +92,13 @@ pub(super) fn remember(shape: Shape, kind: &str, reserved: Reserved) {
 }
 
 /// Finds the reserved fields of a type. `read` reads it from a body with these reserved fields.
-pub(super) fn find_reserved(is_in_variant: bool, read: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
+pub(super) fn find_reserved(hides_type: bool, read: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
     const ID_SETS: [Reserved; 4] = [&[], &["msg_id"], &["in_reply_to"], &["msg_id", "in_reply_to"]];
 
     let has_duplicate =
         |first: &[&'static str], rest: &[&'static str]| watch_duplicates(|| read(&[first, rest].concat())).1;
     // A struct that requires an id reads its flattened parts only if it gets that id.
-    let has_type = !is_in_variant || ID_SETS.iter().any(|ids| has_duplicate(ids, &["type", "type"]));
+    let has_type = !hides_type || ID_SETS.iter().any(|ids| has_duplicate(ids, &["type", "type"]));
     if has_type {
         find_ids(&|ids| has_duplicate(ids, &["type"]))
     } else {
@@ -104,7 +106,7 @@ pub(super) fn find_reserved(is_in_variant: bool, read: &dyn Fn(&[&'static str]) 
     }
 }
 
-/// Returns `type`, and the ids for which a type has a field.
+/// Returns `type`, and then the ids for which a type has a field.
 fn find_ids(has_duplicate: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
     if has_duplicate(&["msg_id", "msg_id"]) {
         if !has_duplicate(&["msg_id", "in_reply_to", "in_reply_to"]) {
@@ -124,7 +126,7 @@ pub(super) fn log_remedy(name: &str) {
     LOGGED.call_once(|| {
         log::info!(
             "serde buffers each `{name}`, which is slow: delete `#[serde(tag)]`, and read the body as one enum, without a \
-             `flatten` or `untagged` type around it; see docs/performance.md in Messenger's manual"
+             `flatten` or `untagged` type around or in it; see docs/performance.md in Messenger's manual"
         );
     });
 }
@@ -248,7 +250,7 @@ mod tests {
     #[test]
     fn results_are_kept_up_to_the_limits() {
         let kind = "k".repeat(KIND_MAX);
-        let shape = |reader| Shape { reader, keys: 0 };
+        let shape = |reader| Shape { reader, keys: 0, hides_type: false };
         for reader in 0..KNOWN_MAX {
             remember(shape(reader), &kind, &["type"]);
         }

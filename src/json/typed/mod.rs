@@ -46,7 +46,7 @@ pub(crate) use self::nan::write_record;
 pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
-use self::read_body::BodyReader;
+use self::read_body::{BodyReader, TypeField};
 #[cfg(unix)]
 pub(crate) use self::tables::SortTables;
 use self::untagged::read_untagged;
@@ -142,20 +142,30 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     members: &Members<'de>,
     kind: &str,
 ) -> Result<T, SchemaError> {
-    let mut superseded = Vec::new();
+    let mut attempt = Attempt::default();
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
-        let source = Source { text: *line, superseded: &superseded, nans: None };
-        let body =
-            BodyReader { source: &source, members, kind, is_in_variant: false, probe: probe_reserved::<T> };
+        let source = Source { text: *line, superseded: &attempt.superseded, nans: None };
+        let type_field = if attempt.first_error.is_some() { TypeField::Kept } else { TypeField::Unused };
+        let body = BodyReader { source: &source, members, kind, type_field, probe: probe_reserved::<T> };
         match T::deserialize(body) {
             Ok(value) => return Ok(value),
-            Err(error) => match after_error(body, error) {
+            Err(error) => match after_error(body, error, attempt.first_error.take()) {
                 ControlFlow::Break(result) => return result,
-                ControlFlow::Continue(keys) => superseded = keys,
+                ControlFlow::Continue(next) => attempt = next,
             },
         }
     }
+}
+
+/// How a body is read after an error.
+#[derive(Default)]
+struct Attempt {
+    /// The repeated keys to skip.
+    superseded: Vec<usize>,
+    /// If set, this is the last attempt, in which a variant gets the field `type`. A conversion such as `try_from` can
+    /// need that field, although no probe shows it.
+    first_error: Option<Box<SchemaError>>,
 }
 
 /// Finds the reserved fields of a type that serde [buffers](buffered).
@@ -163,7 +173,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
 fn probe_reserved<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>, shape: Shape) -> Reserved {
     log_remedy(type_name::<T>());
     let accepts = |reserved: &[&'static str]| body.read_probe::<T>(reserved, true).is_ok();
-    let reserved = find_reserved(body.is_in_variant, &accepts);
+    let reserved = find_reserved(shape.hides_type, &accepts);
 
     // A wrong value can end a probe before the field for an id, so its result says nothing about later bodies.
     let lacks_type = || {
@@ -176,20 +186,28 @@ fn probe_reserved<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>, shape: Sh
     reserved
 }
 
-/// Returns the result for a body that `T` has refused, or the keys that a second attempt has to skip.
+/// Returns the result for a body that `T` has refused, or the next attempt.
 #[cold]
 #[inline(never)]
 fn after_error<'de, T: Deserialize<'de>>(
     body: BodyReader<'de, '_>,
     error: Error,
-) -> ControlFlow<Result<T, SchemaError>, Vec<usize>> {
+    first_error: Option<Box<SchemaError>>,
+) -> ControlFlow<Result<T, SchemaError>, Attempt> {
+    if let Some(error) = first_error {
+        return ControlFlow::Break(Err(*error));
+    }
     if let Some(value) = read_untagged(body) {
         return ControlFlow::Break(Ok(value));
     }
-    match keys_to_skip(body.source, body.members.body(), "body", Some(body.kind), error) {
-        Ok(keys) => ControlFlow::Continue(keys),
-        Err(error) => ControlFlow::Break(Err(error)),
-    }
+    ControlFlow::Continue(
+        match keys_to_skip(body.source, body.members.body(), "body", Some(body.kind), error) {
+            Ok(superseded) => Attempt { superseded, first_error: None },
+            Err(error) => {
+                Attempt { superseded: body.source.superseded.to_vec(), first_error: Some(Box::new(error)) }
+            }
+        },
+    )
 }
 
 /// Returns the keys that a second attempt to read `value` has to skip. Code derived by serde refuses repeated keys.

@@ -211,12 +211,15 @@ impl<'de, const IS_STRUCT: bool, const HAS_RESERVED: bool> MapAccess<'de>
 impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
     type Error = Doubt;
 
-    /// A map gets the field `type`, unless that has selected a variant. Only the other reader can find which ids a [buffered](super::buffered) type needs.
+    /// A map gets the field `type`, unless that has selected a variant.
+    ///
+    /// Only the other reader can find which ids a [buffered](super::buffered) type needs.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
         if buffers::<V>() {
             return self.step(|_| Err(Doubt));
         }
-        self.visit::<V, false>(if self.guess.is_empty() { &["type"] } else { &[] }, visitor)
+        let is_in_variant = !self.guess.is_empty();
+        self.visit::<V, false>(if is_in_variant { &[] } else { &["type"] }, visitor)
     }
 
     #[inline]

@@ -24,11 +24,20 @@ pub(super) struct BodyReader<'de, 't> {
     pub(super) members: &'t Members<'de>,
     /// The type of the message.
     pub(super) kind: &'t str,
-    /// Whether `kind` has selected a variant. Its content then gets no field `type`, as with `#[serde(tag)]`, unless it
-    /// has that field.
-    pub(super) is_in_variant: bool,
+    pub(super) type_field: TypeField,
     /// Probes a [buffered](super::buffered) type. Types share its address only if they have the same code.
     pub(super) probe: fn(BodyReader<'de, '_>, Shape) -> Reserved,
+}
+
+/// Whether a type without a list of fields, such as a map, gets the field `type`.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum TypeField {
+    /// It does, until the field selects a variant.
+    Unused,
+    /// The field has selected a variant. As with `#[serde(tag)]`, the content does not get it, unless it declares it.
+    Hidden,
+    /// It does, because the body was refused without the field.
+    Kept,
 }
 
 impl<'de> BodyReader<'de, '_> {
@@ -58,7 +67,8 @@ impl<'de> BodyReader<'de, '_> {
     /// Returns the reserved fields of a buffered type.
     fn reserved(self, is_untagged: bool) -> Reserved {
         let keys = if is_untagged { self.hash_of_keys() } else { 0 };
-        let shape = Shape { reader: self.probe as usize, keys };
+        let shape =
+            Shape { reader: self.probe as usize, keys, hides_type: self.type_field == TypeField::Hidden };
         known(shape, self.kind).unwrap_or_else(|| (self.probe)(self, shape))
     }
 
@@ -195,7 +205,7 @@ impl<'de> de::Deserializer<'de> for BodyReader<'de, '_> {
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let fields: Reserved = if buffers::<V>() {
             self.reserved(is_buffer::<V::Value>())
-        } else if self.is_in_variant {
+        } else if self.type_field == TypeField::Hidden {
             &[]
         } else {
             &["type"]
@@ -272,7 +282,8 @@ impl<'de> EnumAccess<'de> for BodyReader<'de, '_> {
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
         let variant = seed.deserialize(StrDeserializer::new(self.kind));
         let variant = variant.map_err(|error: Error| error.at(KIND, true))?;
-        Ok((variant, Self { is_in_variant: true, ..self }))
+        let type_field = if self.type_field == TypeField::Kept { TypeField::Kept } else { TypeField::Hidden };
+        Ok((variant, Self { type_field, ..self }))
     }
 }
 
