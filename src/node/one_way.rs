@@ -27,20 +27,21 @@ impl OneWayMessages {
     /// Logs a response if it is the first of its type to a one-way message. Returns whether it did.
     pub(super) fn log_response(&mut self, response: &Envelope<'_>) -> bool {
         let Some(ids) = &self.ids else { return false };
-        let is_to_one_way = response.body.replied_id().is_some_and(|id| ids[place(id)] == id && id != NO_ID);
+        if !response.body.replied_id().is_some_and(|id| ids[place(id)] == id && id != NO_ID) {
+            return false;
+        }
         let kind = excerpt(&response.body.kind);
-        if !is_to_one_way || self.logged.len() == KINDS_MAX || self.logged.iter().any(|known| *known == kind)
-        {
+        if self.logged.len() == KINDS_MAX || self.logged.iter().any(|known| *known == kind) {
             return false;
         }
 
         self.logged.push(kind.to_string());
-        let is_last = self.logged.len() == KINDS_MAX;
+        let other_remedy = if kind == "error" { "" } else { ", or the response with `message_with`" };
+        let further = if self.logged.len() == KINDS_MAX { "any type" } else { "this type" };
         log::info!(
             "dropped {kind:?} from {:?}, a response to a one-way message; to receive it, send the request with \
-             `call_with` or `quorum_with`, or the response with `message_with`; further {} are not logged",
+             `call_with` or `quorum_with`{other_remedy}; further responses of {further} are not logged",
             excerpt(&response.src),
-            if is_last { "responses of any type" } else { "responses of this type" },
         );
         true
     }

@@ -45,10 +45,30 @@ impl<H> HandlerBox<H> {
     /// Runs code of the tasks, which can use [`Handle::state`](super::Handle::state). Returns whether it has done so.
     #[inline(always)]
     pub(super) fn lend(&mut self, tasks: &mut Tasks<H>, run: impl FnOnce(&mut Tasks<H>)) -> bool {
-        mem::swap(&mut self.0, &mut tasks.shared.handler.borrow_mut());
-        run(tasks);
-        mem::swap(&mut self.0, &mut tasks.shared.handler.borrow_mut());
-        tasks.shared.has_used_handler.take()
+        let mut loan = Loan { owner: self, tasks };
+        loan.swap();
+        run(loan.tasks);
+        loan.tasks.shared.has_used_handler.take()
+    }
+}
+
+/// Returns the handler to its owner when it is dropped, also in a panic.
+struct Loan<'a, H> {
+    owner: &'a mut HandlerBox<H>,
+    tasks: &'a mut Tasks<H>,
+}
+
+impl<H> Loan<'_, H> {
+    #[inline(always)]
+    fn swap(&mut self) {
+        mem::swap(&mut self.owner.0, &mut self.tasks.shared.handler.borrow_mut());
+    }
+}
+
+impl<H> Drop for Loan<'_, H> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        self.swap();
     }
 }
 

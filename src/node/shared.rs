@@ -82,15 +82,15 @@ impl<H> Shared<H> {
         }
     }
 
-    /// Runs code of a task that can be cancelled. Returns its result or its panic.
+    /// Runs code of a task with this cancellation. Returns its result or its panic.
     pub(super) fn as_task<T>(
         &self,
-        cancellation: &Rc<Cancellation>,
+        cancellation: Option<&Rc<Cancellation>>,
         run: impl FnOnce() -> T,
     ) -> thread::Result<T> {
-        self.current.replace(Some(Rc::clone(cancellation)));
+        let outer = self.current.replace(cancellation.cloned());
         let result = catch_unwind(AssertUnwindSafe(run));
-        self.current.take();
+        self.current.replace(outer);
         result
     }
 
@@ -106,7 +106,8 @@ impl<H> Shared<H> {
         F: Future<Output: TaskOutput> + 'static,
     {
         // A future can be large, and little of it is set at first. The compiler writes only that part into the box, if no
-        // step that can panic lies between the creation of the future and its move.
+        // step that can panic lies between the creation of the future and its move. The assertion shows it that `set` runs
+        // no destructor.
         let mut boxed = self.memory.borrow_mut().empty_box();
         let node = Handle { shared: Rc::clone(self) };
         assert!(boxed.is_none());

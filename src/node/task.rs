@@ -96,16 +96,18 @@ impl<H: 'static> Context<'_, H> {
         let handle = Task { cancellation: Rc::clone(&cancellation), result };
 
         self.spawn(|node| {
-            let future = node.shared.as_task(&cancellation, || task(node.clone()));
+            let future = node.shared.as_task(Some(&cancellation), || task(node.clone()));
             let future = future.unwrap_or_else(|panic| resume_unwind(panic));
             async move {
                 let mut future = pin!(future);
                 let result = poll_fn(|cx| match cancellation.poll(cx) {
                     Poll::Ready(()) => Poll::Ready(None),
-                    Poll::Pending => match node.shared.as_task(&cancellation, || future.as_mut().poll(cx)) {
-                        Ok(result) => result.map(Some),
-                        Err(panic) => pass_panic(panic, node.view(), &sender),
-                    },
+                    Poll::Pending => {
+                        match node.shared.as_task(Some(&cancellation), || future.as_mut().poll(cx)) {
+                            Ok(result) => result.map(Some),
+                            Err(panic) => pass_panic(panic, node.view(), &sender),
+                        }
+                    }
                 });
 
                 let Some(result) = result.await else { return Ok(()) };

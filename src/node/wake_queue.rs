@@ -111,7 +111,8 @@ impl Signal {
     #[inline(always)]
     fn reset(self: &Arc<Self>) {
         // The poll has to see the writes of each thread that has found the flag set. Usually the only two references are
-        // those of the queue. Then such a thread has dropped its waker, which releases its writes, and no swap is needed.
+        // those of the queue. Then such a thread has dropped its waker, and no swap is needed: the drop of an `Arc` releases
+        // the writes of its thread, as it must for the destructor of the value.
         if Arc::strong_count(self) == 2 {
             fence(Ordering::Acquire);
             self.is_queued.store(false, Ordering::Relaxed);
