@@ -78,6 +78,8 @@ class Node:
 
     def send(self, lines: bytes, messages: int) -> bytes:
         """Write the lines, and return the messages that they cause. Return only after the node has read the lines."""
+        # A longer write could wait for ever, because the output is read only afterwards.
+        assert len(lines) <= fcntl.fcntl(self.stdin, fcntl.F_GETPIPE_SZ), "the pipe is too small for a batch"
         self.stdin.write(lines)
         self.stdin.flush()
         output = io.BytesIO()

@@ -1,7 +1,10 @@
 //! `Handle::state` and `Handle::spawn`.
 
 use std::cell::Cell;
+use std::future::poll_fn;
+use std::mem;
 use std::rc::Rc;
+use std::task::{Poll, Waker};
 
 use messenger::node::{Config, Node};
 use messenger::workbench::TestCluster;
@@ -34,6 +37,8 @@ impl Drop for Counter {
     }
 }
 
+thread_local!(static WAKER: Cell<Option<Waker>> = const { Cell::new(None) });
+
 const PAUSE: Duration = Duration::from_millis(10);
 
 async fn add_later(node: Handle<Counter>) -> Result<(), RpcError> {
@@ -58,6 +63,15 @@ async fn handle(kind: String, node: Handle<Counter>) -> Result<Answer, RpcError>
         "guard" => {
             let _guard = Guard(node.clone());
             node.sleep(PAUSE).await;
+        }
+        "woken" => {
+            let mut result = Poll::Pending;
+            poll_fn(|cx| {
+                WAKER.set(Some(cx.waker().clone()));
+                mem::replace(&mut result, Poll::Ready(()))
+            })
+            .await;
+            node.state(|this| this.count += 1);
         }
         "spawn" => node.spawn(add_later)?,
         "spawn_three" => (0..3).try_for_each(|_| node.spawn(add_later))?,
@@ -96,6 +110,16 @@ fn counter() -> TestCluster {
     n1(Counter::default(), Config::default())
 }
 
+/// Returns a node that has got `init` and one request.
+fn node_after(kind: &str, counter: Counter) -> Node<Counter> {
+    let mut node = Node::new(counter, Config::default());
+    for body in [json!({"type": "init", "node_id": "n1", "node_ids": ["n1"]}), json!({"type": kind})] {
+        let line = format!("{}\n", json!({"src": "c1", "dest": "n1", "body": body}));
+        node.handle_bytes(Instant::START, line.as_bytes());
+    }
+    node
+}
+
 fn ask(cluster: &mut TestCluster, kind: &str) -> Value {
     cluster.ask("n1", json!({"type": kind}))
 }
@@ -115,6 +139,14 @@ fn a_change_ends_the_wait_for_a_condition() {
     cluster.receive("c2", json!({"type": "spawn"}));
     assert!(cluster.sent_in_ms(9).is_empty());
     assert_eq!(cluster.sent_in_ms(1)[0].1["count"], 1);
+}
+
+#[test]
+fn a_turn_in_which_a_task_only_uses_the_state_has_its_end() {
+    let mut node = node_after("woken", Counter::default());
+    WAKER.take().unwrap().wake();
+    node.handle_bytes(Instant::START, b"");
+    assert_eq!(node.handler().at_turn_end, 1);
 }
 
 #[test]
@@ -142,11 +174,7 @@ fn a_use_while_other_code_has_the_state_panics_with_the_remedy() {
 fn a_guard_reaches_the_state_when_its_node_is_dropped() {
     let counter = Counter::default();
     let at_drop = Rc::clone(&counter.at_drop);
-    let mut node = Node::new(counter, Config::default());
-    for body in [json!({"type": "init", "node_id": "n1", "node_ids": ["n1"]}), json!({"type": "guard"})] {
-        let line = format!("{}\n", json!({"src": "c1", "dest": "n1", "body": body}));
-        node.handle_bytes(Instant::START, line.as_bytes());
-    }
+    let node = node_after("guard", counter);
     assert_eq!(node.handler().count, 0);
     drop(node);
     assert_eq!(at_drop.get(), 1);

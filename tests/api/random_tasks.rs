@@ -312,7 +312,7 @@ fn random_tasks_send_the_released_messages_and_leave_no_call() {
     assert_eq!(hash_of_messages(Steps::Calls), 13_791_824_501_088_799_983);
 }
 
-/// The hash is that of commit 2ef96b3f.
+/// The hash is that of commit 2ef96b3f, with an empty `state_step`.
 #[test]
 fn random_quorums_and_conditions_send_the_released_messages() {
     assert_eq!(hash_of_messages(Steps::Quorums), 16_360_498_371_312_134_764);

@@ -46,6 +46,11 @@ impl Handler for Misbehaving {
                     Ok(Answer::new("call_ok").field("millis", start.elapsed().as_millis()))
                 });
             }
+            "one_way" => cx.message("n2", "vote").send()?,
+            "cancelled_call" => {
+                let call = cx.call("n2", "vote").start(|_, _, _| ())?;
+                cx.cancel_call(call);
+            }
             "allocate" => drop(std::hint::black_box(vec![vec![1_u8; 1000]; 6000])),
             "log" => (0..request.integer("count")?).for_each(|number| info!("line {number}")),
             "thread" => thread::spawn(|| info!("from a thread")).join().expect("it does not panic"),

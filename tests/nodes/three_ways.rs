@@ -34,7 +34,7 @@ impl TypedHandler for ThreeWays {
             Message::Ask => cx.wait(request, async |node| {
                 let policy = Policy::repeat(3, Duration::from_millis(500));
                 let ReadOk { value } = node.call_with("n2", &Message::Read).policy(policy).await?.parse()?;
-                node.with(|this: &mut Self, _| this.answered += 1).await;
+                node.state(|this| this.answered += 1);
                 Ok(Answer::with(&Message::AskOk { value }))
             }),
             // A callback with access to the handler's state and the node.

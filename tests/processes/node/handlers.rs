@@ -57,18 +57,17 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
 
 #[test]
 fn a_waker_on_another_thread_wakes_the_node() {
-    let mut node = start(&mut example("misbehaving"));
-    // A report of metrics also wakes the node, but only once if no further line arrives.
-    for _ in 0..20 {
-        let response = message(&node.request(&request(r#""wake_from_thread""#)));
-        assert_eq!(response["body"]["type"], "wake_from_thread_ok");
-    }
+    let mut node = start(&mut example("woken"));
+    node.send(&request(r#""echo","echo":"a""#));
+    let response =
+        std::iter::repeat_with(|| message(&node.line())).find(|sent| sent["dest"] == "c1").unwrap();
+    assert_eq!(response["body"]["echo"], "a");
 }
 
 #[test]
 fn only_the_first_response_of_a_type_to_a_one_way_message_is_logged() {
     let mut node = start(&mut example("misbehaving"));
-    for (kind, response) in [("cancelled_call", "late_ok"), ("one_way", "vote_ok"), ("one_way", "vote_ok")] {
+    for (kind, response) in [("one_way", "vote_ok"), ("cancelled_call", "late_ok"), ("one_way", "vote_ok")] {
         let sent = message(&node.request(&request(&format!("{kind:?}"))));
         assert_eq!(message(&node.line())["dest"], "c1");
         let body = json!({"type": response, "in_reply_to": sent["body"]["msg_id"]});

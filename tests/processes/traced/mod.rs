@@ -12,6 +12,7 @@ mod host_options;
 mod identity;
 mod launch;
 mod leftovers;
+mod library_node;
 mod logs;
 mod moment;
 mod origins;
