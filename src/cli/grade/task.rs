@@ -3,7 +3,7 @@
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
-use std::{fs, io};
+use std::{fs, io, mem};
 
 use super::args::GradeArgs;
 use super::progress::Progress;
@@ -22,6 +22,7 @@ use crate::workbench::program::{MISTAKE, MISTAKE_START, Mistake};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::handling::Handling;
 
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {
@@ -144,6 +145,7 @@ impl Attempt<'_> {
         }
 
         let Some(test) = test else { return Ok(CaseOutcome::Passed) };
+        let mut handling = Handling::NONE;
         for (number, &seed) in (1..).zip(&test.seeds) {
             // A report can have tens of megabytes, so only that of the last seed is kept.
             if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
@@ -157,7 +159,11 @@ impl Attempt<'_> {
             if !outcome.is_passed() {
                 return Ok(outcome);
             }
+            if let Some(test) = &mut graded.test {
+                handling.add(mem::take(&mut test.handling));
+            }
         }
+        graded.gaps.set_unhandled(&handling);
         Ok(CaseOutcome::Passed)
     }
 

@@ -28,7 +28,9 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::gap::{Gap, Gaps, Place};
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Kind;
+use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
@@ -51,6 +53,7 @@ pub(super) struct Runner<'a> {
 struct SoFar {
     /// The effects that none of them has shown.
     unobserved: Gaps,
+    handling: Handling,
     printed_gaps: Gaps,
     has_printed_notes: bool,
     /// Whether nodes have used files or ports of the machine, so that tests side by side would disturb each other.
@@ -271,6 +274,7 @@ impl<'a> Runner<'a> {
             if number == job.count {
                 outcome.gaps.extend(mem::take(&mut self.so_far.unobserved));
             }
+            self.add_handling(job, number, &world, replay, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
@@ -291,6 +295,32 @@ impl<'a> Runner<'a> {
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
         Ended { outcome, folder, written, has_crashed }
+    }
+
+    /// Adds the gaps about types that nodes have never handled to the passed test with this number.
+    fn add_handling(
+        &mut self,
+        job: &Job<'_>,
+        number: u64,
+        world: &World,
+        replay: Option<&Replay>,
+        outcome: &mut Outcome,
+    ) {
+        let handling = &mut self.so_far.handling;
+        handling.add(Handling::of(world));
+        if let Some(replay) = replay {
+            handling.add(replay.handling.clone());
+        }
+        // A later test of the task can still disprove a gap.
+        if job.task.is_some() && number < job.count {
+            return;
+        }
+
+        let handling = mem::take(handling);
+        outcome.gaps.set_unhandled(&handling);
+        if self.args.graded.is_some() {
+            outcome.handling = handling;
+        }
     }
 
     /// Prints a test, and returns its exit status.

@@ -19,6 +19,7 @@ use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::{millis, with_path};
 use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Lines;
 use crate::workbench::world::Failure;
 
@@ -90,6 +91,9 @@ pub(crate) struct Outcome {
     /// The reasons why a passed test shows little.
     #[serde(skip_serializing_if = "Gaps::is_empty")]
     pub(crate) gaps: Gaps,
+    /// For a grade, which adds up the tests of a task.
+    #[serde(skip_serializing_if = "Handling::is_empty")]
+    pub(crate) handling: Handling,
 
     pub(crate) seed: Option<u64>,
     pub(crate) nodes: usize,

@@ -5,6 +5,7 @@ use std::{fmt, mem};
 use serde::{Deserialize, Serialize};
 
 use super::evidence::NEVER_OBSERVED;
+use super::handling::Handling;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
@@ -18,9 +19,10 @@ use crate::workbench::world::plan::Plan;
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
-/// The first words of two gaps, which identify them in a file.
+/// The first words of three gaps, which identify them in a file.
 const WRONG_REFUSAL: &str = "wrong refusal: ";
 const LATE_RESPONSE: &str = "late response: ";
+const NEVER_HANDLED: &str = "never handled: ";
 
 /// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -63,6 +65,8 @@ pub(crate) enum Gap {
     LateResponse(String),
     /// An effect that no operation has shown, such as `a write`.
     Unobserved(String),
+    /// The description of a type of request that some nodes have never handled.
+    Unhandled(String),
     /// The sentence of a gap that another process has found.
     Recorded(String),
 }
@@ -140,6 +144,7 @@ impl Gap {
             | Self::UnstartedOperation
             | Self::NoSuccess
             | Self::UnknownSeeds
+            | Self::Unhandled(_)
             | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
             Self::Unobserved(_) => (Rule::AllTests, Place::Test),
             Self::WrongRefusal(_) | Self::LateResponse(_) => (Rule::AnyTest, Place::Test),
@@ -185,7 +190,7 @@ impl Gap {
 
     /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
     pub(crate) const fn is_of_program(&self) -> bool {
-        matches!(self.place(), Place::Test | Place::Submission)
+        matches!(self.place(), Place::Test | Place::Submission) || matches!(self, Self::Unhandled(_))
     }
 }
 
@@ -220,6 +225,7 @@ impl fmt::Display for Gap {
             Self::WrongRefusal(description) => write!(f, "{WRONG_REFUSAL}{description}"),
             Self::LateResponse(description) => write!(f, "{LATE_RESPONSE}{description}"),
             Self::Unobserved(effect) => write!(f, "{NEVER_OBSERVED}{effect}"),
+            Self::Unhandled(description) => write!(f, "{NEVER_HANDLED}{description}"),
             Self::Recorded(sentence) => f.write_str(sentence),
         }
     }
@@ -232,6 +238,7 @@ impl From<String> for Gap {
             .map(Self::WrongRefusal)
             .or_else(|| after(LATE_RESPONSE).map(Self::LateResponse))
             .or_else(|| after(NEVER_OBSERVED).map(Self::Unobserved))
+            .or_else(|| after(NEVER_HANDLED).map(Self::Unhandled))
             .unwrap_or(Self::Recorded(sentence))
     }
 }
@@ -301,6 +308,12 @@ impl Gaps {
         self.retain(|gap| gap.needs_one_test() || test.contains(gap));
         let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
         self.extend(added.map(|gap| gap.in_seed(seed, None)));
+    }
+
+    /// Replaces the gaps about types that nodes have never handled. `handling` covers all tests so far.
+    pub(crate) fn set_unhandled(&mut self, handling: &Handling) {
+        self.retain(|gap| !matches!(gap, Gap::Unhandled(_)));
+        self.extend(handling.gaps());
     }
 
     /// Returns the gaps that follow the tests of a task.

@@ -66,13 +66,7 @@ pub(super) struct Deadlines {
 impl Logged {
     /// Without `deadlines`, no error can be the cause of the verdict.
     pub(super) fn of(world: &World, deadlines: Option<Deadlines>, names: &Names) -> Self {
-        let mut lines = BTreeMap::<usize, Stderr<'_>>::new();
-        for (at, node, text) in world.journal().events.stderr_lines() {
-            let stderr = lines.entry(node).or_default();
-            stderr.times.push(at);
-            stderr.lines.push(text);
-        }
-
+        let lines = stderr_by_node(world);
         if let Some(failure) = world.failure() {
             // The summary has the last lines of the node in place of other errors.
             let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
@@ -104,6 +98,24 @@ impl Logged {
         groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
         Self { cause, others: groups.iter().map(|group| group.describe(names)).collect() }
     }
+}
+
+/// Returns the node and the time of each exception that no fault explains.
+pub(super) fn exceptions(world: &World) -> Vec<(usize, Instant)> {
+    let lines = stderr_by_node(world);
+    let errors = lines.iter().flat_map(|(&node, stderr)| stderr.errors(node));
+    let exceptions = errors.filter(|error| error.is_exception && error.class == Class::Bug);
+    exceptions.map(|error| (error.node, error.at)).collect()
+}
+
+fn stderr_by_node(world: &World) -> BTreeMap<usize, Stderr<'_>> {
+    let mut lines = BTreeMap::<usize, Stderr<'_>>::new();
+    for (at, node, text) in world.journal().events.stderr_lines() {
+        let stderr = lines.entry(node).or_default();
+        stderr.times.push(at);
+        stderr.lines.push(text);
+    }
+    lines
 }
 
 /// The lines of one node, and their times.

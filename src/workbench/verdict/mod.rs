@@ -14,6 +14,8 @@ mod file;
 pub(crate) mod focus;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
 pub(crate) mod gap;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
+pub(crate) mod handling;
 mod incomplete;
 mod judge;
 pub(crate) mod lead;
@@ -365,7 +367,7 @@ fn count_operations(
     }
 
     // If no operation of a kind succeeded, a fault may be the reason.
-    let recovery = settings.stretched(RECOVERY * settings.search.time_scale.0);
+    let recovery = recovery_time(settings);
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
@@ -426,6 +428,10 @@ pub(crate) fn needs_more_successes(world: &World, kind: &str) -> bool {
 /// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits
 /// for a timeout. A high latency extends it.
 const RECOVERY: Duration = Duration::from_secs(5);
+
+fn recovery_time(settings: &Settings) -> Duration {
+    settings.stretched(RECOVERY * settings.search.time_scale.0)
+}
 
 /// Returns the reason why an operation can fail on a correct node, if there is a reason. Until `elected`, the reason can be the
 /// election of a leader. If the faults are unknown, every failure can have a fault as its reason.

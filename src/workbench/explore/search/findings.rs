@@ -12,6 +12,7 @@ use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::handling::Handling;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -53,6 +54,9 @@ pub(crate) struct Findings {
     /// The effects that a seed has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     observed: Option<BTreeSet<String>>,
+    /// Older summaries lack this field.
+    #[serde(default, skip_serializing_if = "Handling::is_empty")]
+    handling: Handling,
     /// For each type of request of a workload program, the number of checked responses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) steps: BTreeMap<String, usize>,
@@ -146,6 +150,12 @@ impl Findings {
         self.gaps.extend(missing.cloned().map(Gap::Unobserved));
     }
 
+    /// Adds the requests of a seed or a shard. Each type that a node has handled in no seed is a gap.
+    pub(super) fn add_handling(&mut self, handling: Handling) {
+        self.handling.add(handling);
+        self.gaps.set_unhandled(&self.handling);
+    }
+
     /// Adds a saved plan that has failed, as a failed seed.
     pub(crate) fn add_saved_failure(
         &mut self,
@@ -178,6 +188,7 @@ impl Findings {
         self.effects.add(shard.effects);
         self.add_steps(shard.steps);
         self.gaps.extend(shard.gaps);
+        self.add_handling(shard.handling);
         for (effect, seeds) in shard.unobserved {
             add_count(&mut self.unobserved, effect, seeds);
         }

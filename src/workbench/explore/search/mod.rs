@@ -58,6 +58,7 @@ use crate::workbench::environment::journal::Logging;
 use crate::workbench::history::count_successes;
 use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::workload::is_program;
 use crate::workbench::world::plan::Plan;
 
@@ -281,9 +282,11 @@ impl<'a, O: Observer> Search<'a, O> {
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
         let observed = Observations::of(run.world.history(), plan.workload).observed;
+        let handling = Handling::of(&run.world);
 
         let mut state = self.state();
         state.findings.add_counts(&tried);
+        state.findings.add_handling(handling);
         if is_program(plan.workload) {
             state.findings.add_steps(count_successes(run.world.history()));
         }

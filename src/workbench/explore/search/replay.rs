@@ -10,6 +10,7 @@ use crate::workbench::environment::journal::Logging;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::text::format::counted;
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
@@ -25,6 +26,8 @@ pub(crate) struct Replay {
     passed: usize,
     unknown: usize,
     chance: Chance,
+    /// The requests of all seeds.
+    pub(crate) handling: Handling,
 }
 
 /// The result of a seed. The first seed of the first rank stands for all.
@@ -54,17 +57,24 @@ impl Replay {
         let mut quiet = plan.clone();
         quiet.settings.logging = Logging { sent: false, received: false };
 
-        let replay = Mutex::new(Self { shown: (Rank::Undecided, 0), passed: 0, unknown: 0, chance });
+        let replay = Mutex::new(Self {
+            shown: (Rank::Undecided, 0),
+            passed: 0,
+            unknown: 0,
+            chance,
+            handling: Handling::NONE,
+        });
         let fails = |seeded: &Plan| {
             let offset = seeded.settings.seed.wrapping_sub(plan.settings.seed);
             show(format!("seed {} of {}", offset + 1, chance.needed));
             let run = run_and_judge(runner, seeded);
-            let rank = Rank::of(&run, seeded);
+            let (rank, handling) = (Rank::of(&run, seeded), Handling::of(&run.world));
 
             let mut replay = replay.lock().expect("no thread panicked");
             replay.shown = replay.shown.min((rank, offset));
             replay.passed += usize::from(rank != Rank::Undecided);
             replay.unknown += usize::from(rank == Rank::Undecided);
+            replay.handling.add(handling);
             rank == Rank::Failed
         };
         if !fails(&quiet) {
@@ -83,6 +93,7 @@ impl Replay {
         passed: 0,
         unknown: 0,
         chance: Chance { needed: 1, tried: 0, failed: 0 },
+        handling: Handling::NONE,
     };
 
     /// Returns the plan with the seed that stands for all.

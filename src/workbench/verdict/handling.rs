@@ -1,0 +1,186 @@
+//! Whether each node has handled each type of request that it got.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::gap::Gap;
+use super::{affects, logged, recovery_time};
+use crate::time::Instant;
+use crate::wire::error::ErrorCode;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::history::{ErrorKind, Invocation, Outcome};
+use crate::workbench::text::format::list;
+use crate::workbench::world::{World, is_served};
+
+/// Maximum nodes that a gap names.
+const NODES_MAX: usize = 10;
+
+/// What one test or several have shown about the types of requests at each node.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Handling {
+    /// The type and the node of each request that succeeded or was refused.
+    handled: BTreeSet<(String, usize)>,
+    /// The type, the node and the error code of each other request, unless a fault explains it. A timeout has no code.
+    failed: BTreeSet<(String, usize, Option<i64>)>,
+}
+
+impl Handling {
+    /// The result of no test.
+    pub(crate) const NONE: Self = Self { handled: BTreeSet::new(), failed: BTreeSet::new() };
+
+    /// Probes do not count, because the test has chosen them, and not the workload or the plan.
+    pub(crate) fn of(world: &World) -> Self {
+        let counts = |request: &&Invocation| request.was_sent() && request.is_complete() && !request.is_probe;
+        let requests = world.history().iter().filter(counts);
+
+        let mut pairs = BTreeSet::new();
+        for request in requests.clone().filter(|request| is_handled(request)) {
+            pairs.insert((request.operation.f, request.node));
+        }
+
+        let unhandled: Vec<_> =
+            requests.filter(|request| !pairs.contains(&(request.operation.f, request.node))).collect();
+        let mut failed = BTreeSet::new();
+        if !unhandled.is_empty() {
+            let excuses = Excuses::of(world);
+            for request in unhandled.into_iter().filter(|request| !excuses.explain(request)) {
+                failed.insert((
+                    request.operation.f.to_owned(),
+                    request.node,
+                    code(request).map(|code| code.0),
+                ));
+            }
+        }
+        Self { handled: pairs.into_iter().map(|(kind, node)| (kind.to_owned(), node)).collect(), failed }
+    }
+
+    /// Adds another test of the same program.
+    pub(crate) fn add(&mut self, other: Self) {
+        self.handled.extend(other.handled);
+        self.failed.extend(other.failed);
+        self.failed.retain(|(kind, node, _)| !self.handled.contains(&(kind.clone(), *node)));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.handled.is_empty() && self.failed.is_empty()
+    }
+
+    /// Returns a gap for each type that a node has never handled.
+    pub(crate) fn gaps(&self) -> Vec<Gap> {
+        let mut by_kind = BTreeMap::<&str, (BTreeSet<usize>, BTreeSet<Option<i64>>)>::new();
+        for (kind, node, code) in &self.failed {
+            let (nodes, codes) = by_kind.entry(kind).or_default();
+            nodes.insert(*node);
+            codes.insert(*code);
+        }
+        by_kind.iter().map(|(kind, (nodes, codes))| Gap::Unhandled(describe(kind, nodes, codes))).collect()
+    }
+}
+
+/// `add at n1 and n2; each request outside faults timed out`.
+fn describe(kind: &str, nodes: &BTreeSet<usize>, codes: &BTreeSet<Option<i64>>) -> String {
+    let mut names: Vec<_> = nodes.iter().take(NODES_MAX).map(|node| format!("n{node}")).collect();
+    if nodes.len() > NODES_MAX {
+        names.push(format!("{} more", nodes.len() - NODES_MAX));
+    }
+    let results: Vec<_> = codes
+        .iter()
+        .map(|code| code.map_or("timed out".to_owned(), |code| format!("got error {code}")))
+        .collect();
+    format!("{kind} at {}; each request outside faults {}", list(names), results.join(" or "))
+}
+
+const fn code(request: &Invocation) -> Option<ErrorCode> {
+    if let Some(ErrorKind::Code(code)) = request.error { Some(code) } else { None }
+}
+
+/// Whether a request has succeeded, or the node has refused it. With error 0, the node only reports a timeout.
+fn is_handled(request: &Invocation) -> bool {
+    let has_failed = matches!(
+        code(request),
+        Some(ErrorCode::TIMEOUT | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH)
+    );
+    !has_failed && !matches!(request.outcome, Outcome::Silence { .. })
+}
+
+/// The reasons why a correct node can fail to handle a request.
+struct Excuses<'a> {
+    world: &'a World,
+    /// Until this time, the nodes can lack their first leader.
+    elected: Instant,
+    /// The node and the time of each exception on stderr.
+    exceptions: Vec<(usize, Instant)>,
+}
+
+impl<'a> Excuses<'a> {
+    fn of(world: &'a World) -> Self {
+        let mut elected = Instant::START;
+        if world.workload().may_need_a_leader() {
+            // An `assign` of `kafka` can succeed without a request.
+            let served =
+                world.history().iter().filter(|other| is_served(other) && other.operation.f != "assign");
+            elected = served.map(|other| other.interval.completed).min().unwrap_or(Instant::END);
+        }
+        Self { world, elected, exceptions: logged::exceptions(world) }
+    }
+
+    fn explain(&self, request: &Invocation) -> bool {
+        let interval = request.interval;
+        // No fault causes these errors.
+        if matches!(code(request), Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)) {
+            return false;
+        }
+        // Nor does it explain an exception in the code of the node.
+        let open = interval.invoked..=interval.completed;
+        if self.exceptions.iter().any(|(node, at)| *node == request.node && open.contains(at)) {
+            return false;
+        }
+
+        let recovery = recovery_time(self.world.settings());
+        // A partition does nothing to nodes that only call services.
+        let mut faults =
+            self.world.faults().iter().filter(|window| window.fault != Fault::Partition || window.effect > 0);
+        interval.invoked < self.elected || faults.any(|window| affects(window, interval, recovery))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(kind: &str, nodes: impl IntoIterator<Item = usize>, code: Option<i64>) -> Handling {
+        let failed = nodes.into_iter().map(|node| (kind.to_owned(), node, code)).collect();
+        Handling { failed, ..Handling::default() }
+    }
+
+    fn sentences(handling: &Handling) -> Vec<String> {
+        handling.gaps().iter().map(Gap::to_string).collect()
+    }
+
+    #[test]
+    fn another_test_disproves_a_gap_only_for_its_node_and_type() {
+        let handled = || Handling { handled: [("add".to_owned(), 1)].into(), ..Handling::default() };
+        let tests =
+            [failed("add", [1, 2], None), failed("add", [3], Some(13)), failed("read", [1], Some(10))];
+        for position in 0..=tests.len() {
+            let mut all = tests.to_vec();
+            all.insert(position, handled());
+            let mut sum = Handling::default();
+            all.into_iter().for_each(|test| sum.add(test));
+            assert_eq!(
+                sentences(&sum),
+                [
+                    "never handled: add at n2 and n3; each request outside faults timed out or got error 13",
+                    "never handled: read at n1; each request outside faults got error 10",
+                ]
+            );
+        }
+    }
+
+    #[test]
+    fn a_gap_names_a_limited_number_of_nodes() {
+        assert!(sentences(&failed("add", 0..NODES_MAX, None))[0].contains("n8 and n9;"));
+        assert!(sentences(&failed("add", 0..=NODES_MAX, None))[0].contains("n8, n9 and 1 more;"));
+    }
+}
