@@ -10,7 +10,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::faults::check_driver;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};
-use crate::cli::job::search::note_failed_task;
+use crate::cli::job::search::{command_for, note_failed_task};
 use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
 use crate::cli::store::replace_file;
@@ -80,6 +80,9 @@ pub(super) fn run(
             with_progress_lines(&output.progress, || Replay::run(runner, &plan, args.jobs(), &show))?;
         if let Some(replay) = &replay {
             plan = replay.shown(&plan);
+        } else {
+            let command = || command_for(&file, true, output.program, output.line);
+            findings.gaps.extend(Gap::of_seeds(1, plan.needed_seeds(), command));
         }
         let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);

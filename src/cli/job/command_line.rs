@@ -128,6 +128,11 @@ impl<'a> CommandLine<'a> {
     /// Adds a gap to each test of this command. Prints it at once, because it can also explain a failure.
     pub(in crate::cli) fn add_gap(&self, gap: Gap) {
         print_note(&gap);
+        self.add_gap_of_pass(gap);
+    }
+
+    /// Adds a gap that says nothing about a failure.
+    pub(in crate::cli) fn add_gap_of_pass(&self, gap: Gap) {
         self.gaps.lock().expect("no thread panicked").add(gap);
     }
 

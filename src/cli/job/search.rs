@@ -7,6 +7,7 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
+use super::last::WholeTask;
 use super::nodes::{check_fault_nodes, is_own_node};
 use super::options::{Concurrency, NO_PROJECT};
 use super::program::Program;
@@ -194,6 +195,9 @@ impl Search {
             });
             gaps.into_iter().for_each(|gap| line.add_gap(gap));
         }
+        if let Some(gap) = self.gap_of_last(&plan, &program, line)? {
+            line.add_gap_of_pass(gap);
+        }
         program.check()?;
         check_driver(&plan.settings, driver)?;
         // The search needs no journal for simulated nodes: a test runs again for its report.
@@ -211,6 +215,22 @@ impl Search {
         };
         seeds.settings(first_seed).check().map_err(|error| invalid(error.to_string()))?;
         Ok((program, seeds))
+    }
+
+    /// Returns the gap of `--last`, which runs one seed, if its failure needs more.
+    fn gap_of_last(
+        &self,
+        plan: &Plan,
+        program: &Program<'_>,
+        line: &CommandLine<'_>,
+    ) -> io::Result<Option<Gap>> {
+        let (Some(last), Some(report)) = (&self.last, &self.args.job.plan) else { return Ok(None) };
+        if last.was_virtual()
+            && let Some(task) = WholeTask::of(&last.flags(line)?, &flags_of_nodes(program, line), line)?
+        {
+            return Ok(Gap::of_seeds(1, task.tests, || task.command));
+        }
+        Ok(Gap::of_seeds(1, plan.needed_seeds(), || command_for(report, true, program, line)))
     }
 
     fn fixed(&self, driver: Driver) -> io::Result<Plan> {
@@ -286,7 +306,18 @@ pub(in crate::cli) fn note_failed_task(plan: &Plan, name: &str) {
 }
 
 /// Returns the command that runs a plan with the nodes of a search.
-pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &CommandLine<'_>) -> String {
+pub(in crate::cli) fn command_for(
+    plan: &Path,
+    is_virtual: bool,
+    program: &Program<'_>,
+    line: &CommandLine<'_>,
+) -> String {
+    let test = Flags::default().with("--plan", plan).with_switch("--sim", is_virtual);
+    line.command("test", &test.chain(&flags_of_nodes(program, line)))
+}
+
+/// Returns the flags of `messenger test` for the same nodes, workload program and store as this command has.
+pub(super) fn flags_of_nodes(program: &Program<'_>, line: &CommandLine<'_>) -> Flags {
     let mut nodes = line
         .flags
         .filter(|flag| is_own_node(flag) || ["--bin", POSITIONAL, NODE_ARGS].contains(&&*flag.name));
@@ -297,9 +328,8 @@ pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &Com
             _ => {}
         }
     }
-    let test = Flags::default().with("--plan", plan).with_switch("--sim", program.is_virtual);
     let kept: &[&str] = if is_program(program.workload) { &["-w", "--store"] } else { &["--store"] };
-    line.command("test", &test.chain(&line.flags.only(kept)).chain(&nodes))
+    line.flags.only(kept).chain(&nodes)
 }
 
 /// Decides whether tests of a program run in virtual time.

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
+use super::last::WholeTask;
 use super::options::describes_test;
 use super::plans;
 use super::program::Program;
@@ -48,6 +49,8 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) earlier: Option<RecordedTest>,
     /// With `--last`: the saved plan, whose seeds run if the own seed of the reduced plan passes.
     pub(in crate::cli) saved: Option<Box<Self>>,
+    /// With `--last`: the task of which the job repeats one test.
+    pub(super) whole_task: Option<WholeTask>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
 }
@@ -105,7 +108,7 @@ impl<'a> Job<'a> {
         if is_exercise && program.driver() == Driver::Traced {
             overlap_handlers(&mut plan, &program);
         }
-        Ok(Self { program, plan, count, task, earlier, saved: None, flags })
+        Ok(Self { program, plan, count, task, earlier, saved: None, whole_task: None, flags })
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
@@ -127,7 +130,25 @@ impl<'a> Job<'a> {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
         gaps.extend(Gaps::of_plan(&self.plan, || self.program.has_race_detector()));
+        gaps.extend(self.gap_of_seeds(line));
         gaps
+    }
+
+    /// Returns the gap of tests that are too few for the failure that they repeat.
+    fn gap_of_seeds(&self, line: &CommandLine<'_>) -> Option<Gap> {
+        if let Some(WholeTask { tests, command }) = &self.whole_task {
+            return Gap::of_seeds(self.count, *tests, || command.clone());
+        }
+        // The suite of a grade can choose the seeds of a plan.
+        if self.has_seeds_of_plan() || (self.flags.has("--graded") && self.flags.has("--seed")) {
+            return None;
+        }
+        Gap::of_seeds(self.count, self.plan.needed_seeds(), || {
+            line.command(
+                "test",
+                &self.flags.without(&OF_ONE_RUN).without(&["--seed", "--sim"]).with_switch("--sim", true),
+            )
+        })
     }
 
     /// Returns the gaps that the run of a passed test shows.

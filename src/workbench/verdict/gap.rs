@@ -55,6 +55,12 @@ pub(crate) enum Gap {
     UnstartedOperation,
     NoSuccess,
     UnknownSeeds,
+    /// A failure needs more seeds than have run. `command` runs them all.
+    FewSeeds {
+        ran: u64,
+        needed: u64,
+        command: String,
+    },
     IdleFault {
         fault: Fault,
         is_from_search: bool,
@@ -124,6 +130,11 @@ impl Gap {
         })
     }
 
+    /// Returns the gap of a pass in `ran` seeds, if its failure needs more.
+    pub(crate) fn of_seeds(ran: u64, needed: u64, command: impl FnOnce() -> String) -> Option<Self> {
+        (ran < needed).then(|| Self::FewSeeds { ran, needed, command: command() })
+    }
+
     /// Returns when several tests have the gap, and where a command prints it.
     const fn handling(&self) -> (Rule, Place) {
         match self {
@@ -144,6 +155,7 @@ impl Gap {
             | Self::UnstartedOperation
             | Self::NoSuccess
             | Self::UnknownSeeds
+            | Self::FewSeeds { .. }
             | Self::Unhandled(_)
             | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
             Self::Unobserved(_) => (Rule::AllTests, Place::Test),
@@ -217,6 +229,9 @@ impl fmt::Display for Gap {
             Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
+            Self::FewSeeds { ran, needed, command } => {
+                write!(f, "the failure needs {needed} seeds, and only {ran} ran; run them with: {command}")
+            }
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {
                 let advice = if *is_from_search { "; search again" } else { "" };

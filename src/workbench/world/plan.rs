@@ -108,6 +108,12 @@ impl Plan {
         plan
     }
 
+    /// Number of seeds that test a fix of the plan's failure.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn needed_seeds(&self) -> u64 {
+        self.chance.map_or(1, |chance| chance.needed.into())
+    }
+
     /// Whether the file says more than the recording of a test does.
     pub(crate) fn needs_version_5(&self) -> bool {
         self.origin.is_stated() || self.chance.is_some()
