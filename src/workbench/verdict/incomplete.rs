@@ -5,6 +5,8 @@ use serde_json::Value as Json;
 use super::logged::Logged;
 use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::{Failure, FailureKind};
+use crate::workbench::text::format::Seconds;
 use crate::workbench::workload::Finding;
 use crate::workbench::world::World;
 
@@ -16,7 +18,27 @@ impl Results {
         }
     }
 
-    /// Sets the reasons and the verdict of an abandoned test, which is never valid.
+    /// Whether a limit has ended the test, and the checker has found an anomaly that no missing event can explain.
+    pub(super) fn has_anomaly_before_limit(&mut self, world: &World) -> bool {
+        let has_reached_limit =
+            self.failure.as_ref().is_some_and(|failure| matches!(failure.kind, FailureKind::Limit(_)));
+        if !has_reached_limit || self.finding.verdict() != Verdict::Invalid {
+            return false;
+        }
+        self.discard_provisional_anomalies(world);
+        self.finding.verdict() == Verdict::Invalid
+    }
+
+    /// Makes a test invalid that [has an anomaly before its limit](Self::has_anomaly_before_limit). The limit is a note.
+    pub(super) fn judge_before_limit(&mut self, world: &World) {
+        let limit = self.failure.take();
+        self.judge_incomplete(world);
+        if let Some(Failure { node, at, reason, .. }) = limit {
+            self.notes.push(format!("n{node} ended the test after {}: {reason}", Seconds(at)));
+        }
+    }
+
+    /// Sets the reasons and the verdict of a test that ended early, which is never valid.
     pub(super) fn judge_incomplete(&mut self, world: &World) {
         // A scheduler sends its signal to the nodes too, so their exit proves nothing.
         self.failure = None;

@@ -570,6 +570,8 @@ impl Results {
         };
         if world.is_abandoned() {
             results.judge_incomplete(world);
+        } else if results.has_anomaly_before_limit(world) {
+            results.judge_before_limit(world);
         } else {
             results.judge(world, verdict, purpose);
         }
