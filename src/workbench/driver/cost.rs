@@ -10,9 +10,8 @@ use crate::time::{Duration, Instant};
 pub(super) const TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
 
 /// Maximum messages that delay one event, and that delay. Further messages are free, so no debt remains.
-pub(super) const CHARGED_MAX: u32 = 100;
-pub(super) const DELAY_MAX: Duration =
-    Duration::from_micros(TIME_PER_MESSAGE.as_micros() * CHARGED_MAX as u64);
+const CHARGED_MAX: u32 = 100;
+const DELAY_MAX: Duration = Duration::from_micros(TIME_PER_MESSAGE.as_micros() * CHARGED_MAX as u64);
 
 /// The time that pays for messages at the start of a test, and the maximum that waits can save up.
 const CREDIT_AT_START: Duration = Duration::from_millis(100);

@@ -3,8 +3,8 @@
 //! A test ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
 //!
 //! - A *storm*: one instant has far more messages than its operations can cause.
-//! - An *exchange*: messages go on without a rest while no request is open. Without a latency, the clock is held, so that
-//!   messages from timers end, however many they are. With a latency, they end if no message is in transit.
+//! - An *exchange*: messages go on without a rest while no request is open. The clock is held, so that messages from
+//!   timers end, however many they are. With a latency, an exchange looks like gossip, and the time limit ends the test.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 //!
 //! While a request is open, its response can end the messages, so their [cost](super::cost) moves the clock. If that
@@ -18,7 +18,7 @@ use std::mem;
 
 use serde::Deserialize;
 
-use super::cost::{CHARGED_MAX, Cost, DELAY_MAX, Delays, TIME_PER_MESSAGE};
+use super::cost::{Cost, Delays, TIME_PER_MESSAGE};
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::Fault;
@@ -37,9 +37,6 @@ const INSTANT_MAX: Duration = Duration::from_millis(100);
 
 /// Maximum messages at one instant, in addition to those of recent operations. Also the maximum of a loop.
 const MESSAGES_MAX: usize = 50_000;
-
-/// Maximum messages without a cost in an exchange with a latency, in addition to those of all operations.
-const SURPLUS_MAX: usize = 300_000;
 
 /// Number of instants for which an operation counts as recent, and the least number of messages that it may cause.
 const RECENT_INSTANTS: usize = 4;
@@ -90,8 +87,6 @@ pub(super) struct Flood {
     /// Messages since all nodes last waited for a later time, and the steps since then in which the clock was held.
     restless: usize,
     held_steps: usize,
-    /// The messages that count for [`SURPLUS_MAX`], since the network was last empty.
-    surplus: usize,
     /// The beginning of this instant, and its messages.
     instant: Instant,
     messages: usize,
@@ -290,16 +285,10 @@ impl Flood {
         let next = now + wait + delay;
         if delay > Duration::ZERO && !has_fault {
             self.delays.add(next, delay);
-            if delay == DELAY_MAX && !world.awaits_response() {
-                self.surplus += (messages - CHARGED_MAX) as usize;
-            }
         }
 
         let has_local_latency = world.settings().latency.spread == Distribution::Local;
         let network = &mut world.network().network;
-        if network.last_due <= now {
-            self.surplus = 0;
-        }
         let has_message_in_transit = has_local_latency && network.last_due > now;
         if delay == Duration::ZERO && wait > LATENCY_MIN && !has_message_in_transit {
             (self.restless, self.held_steps) = (0, 0);
@@ -310,11 +299,6 @@ impl Flood {
 
         if self.held_steps > HELD_STEPS_MAX {
             self.fail_for_endless(world, &format!("{} messages without a wait", thousands(self.restless)));
-        } else if self.surplus > SURPLUS_MAX + messages_of(world.history().len(), world) {
-            self.fail_for_endless(
-                world,
-                &format!("{} messages while no request was open", thousands(self.surplus)),
-            );
         }
         if next > now + LATENCY_MIN && next >= self.instant + world.settings().latency.mean.min(INSTANT_MAX) {
             self.begin_instant(next, world.history().len());
