@@ -56,8 +56,11 @@ pub(super) fn reduce_and_print(
             });
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();
-            let file =
-                if has_begun { regressions::save(runner, output, failure, &mut shrunk.plan) } else { None };
+            let file = if has_begun {
+                regressions::save(runner, output, failure, &mut shrunk.plan, &run.world)
+            } else {
+                None
+            };
             let saved = file.as_ref().map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {

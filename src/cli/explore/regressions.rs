@@ -23,6 +23,7 @@ use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::{self, Workload};
+use crate::workbench::world::World;
 use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
 
@@ -150,12 +151,13 @@ fn name(file: &Path) -> String {
 
 /// Finds the seeds that the failure of a user's nodes needs. With `--regressions`, saves a plan and returns its file.
 ///
-/// An error is only printed, because the report has the reduced plan.
+/// `world` is the test of `reduced`. An error is only printed, because the report has the reduced plan.
 pub(super) fn save(
     runner: &Runner<'_>,
     output: &Output<'_>,
     failure: &FoundFailure,
     reduced: &mut Plan,
+    world: &World,
 ) -> Option<PathBuf> {
     let Output { args, program, progress, .. } = output;
     if program.is_built_in() {
@@ -170,7 +172,7 @@ pub(super) fn save(
         .set_message(format!("seed {} fails; trying its plan with other seeds", failure.plan.settings.seed));
     let choice = with_progress_lines(progress, || {
         if args.regressions.is_some() {
-            return Some(measurement(half.max(CHOICE_TIME)).choose(reduced));
+            return Some(measurement(half.max(CHOICE_TIME)).choose(reduced, world));
         }
         // `test --last` runs the plan of the report.
         measurement(half.min(CHOICE_TIME)).set_seeds(reduced);

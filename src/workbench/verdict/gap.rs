@@ -234,7 +234,9 @@ impl fmt::Display for Gap {
             }
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {
-                let advice = if *is_from_search { "; search again" } else { "" };
+                const ADVICE: &str =
+                    "; search again, or delete it from `faults` in the plan if the bug did not need it";
+                let advice = if *is_from_search { ADVICE } else { "" };
                 write!(f, "the fault `{}` had no effect{advice}", fault.name())
             }
             Self::WrongRefusal(description) => write!(f, "{WRONG_REFUSAL}{description}"),

@@ -11,6 +11,8 @@ use super::runner::Runner;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::{FoundFailure, signature};
+use crate::workbench::verdict::effects::idle_kinds;
+use crate::workbench::world::World;
 use crate::workbench::world::chance::{Chance, rate};
 use crate::workbench::world::plan::Plan;
 
@@ -78,21 +80,24 @@ impl<'a> Measurement<'a> {
     }
 
     /// Chooses among the reduced plan, that plan with long faults, and the whole test. Also sets the seeds of `reduced`.
-    pub(crate) fn choose(&self, reduced: &mut Plan) -> Choice {
-        if !self.can_vary(reduced) {
-            return Choice { plan: reduced.clone(), has_short_faults: false };
+    ///
+    /// `world` is the test of `reduced`.
+    pub(crate) fn choose(&self, reduced: &mut Plan, world: &World) -> Choice {
+        let small = self.without_idle_faults(reduced, world).unwrap_or_else(|| reduced.clone());
+        if !self.can_vary(&small) {
+            return Choice { plan: small, has_short_faults: false };
         }
 
         // A failure that needs chance needs most of the time for its seeds. Any other one needs it for its timers.
-        let mut smallest = Candidate::new(reduced.clone(), 1.0);
+        let mut smallest = Candidate::new(small.clone(), 1.0);
         self.run_round(&mut smallest, &|| self.is_before(0.25));
         let is_certain = smallest.has_always_failed();
         let has_time = || self.is_before(if is_certain { 0.9 } else { 0.3 });
-        let long = with_long_faults(self.runner, reduced, &self.failure.signature, &has_time);
-        let has_short_faults = is_certain && !reduced.settings.planned_faults.is_empty() && !has_time();
+        let long = with_long_faults(self.runner, &small, &self.failure.signature, &has_time);
+        let has_short_faults = is_certain && !small.settings.planned_faults.is_empty() && !has_time();
 
         let mut candidates = vec![smallest];
-        if !is_same_test(&long, reduced) {
+        if !is_same_test(&long, &small) {
             candidates.push(Candidate::new(long, LONG_FAULTS_WEIGHT));
         }
         let mut best = candidates.len() - 1;
@@ -104,11 +109,8 @@ impl<'a> Measurement<'a> {
             let tried = candidates.iter().map(|candidate| candidate.tried).sum();
             (candidates[best].tried, candidates[best].failed) = (tried, tried);
         } else {
-            if !is_same_test(&self.failure.plan, reduced) {
-                candidates.push(Candidate::new(
-                    Plan { origin: reduced.origin.clone(), ..self.failure.plan.clone() },
-                    1.0,
-                ));
+            if let Some(whole) = self.whole_test().filter(|whole| !is_same_test(whole, &small)) {
+                candidates.push(Candidate::new(Plan { origin: small.origin.clone(), ..whole }, 1.0));
             }
             best = self.compare(&mut candidates);
         }
@@ -116,6 +118,26 @@ impl<'a> Measurement<'a> {
         reduced.chance = candidates[0].chance();
         let chosen = candidates.swap_remove(best);
         Choice { plan: Plan { chance: chosen.chance(), ..chosen.plan }, has_short_faults }
+    }
+
+    /// Returns the plan before its reduction, [without idle faults](Self::without_idle_faults).
+    fn whole_test(&self) -> Option<Plan> {
+        let plan = &self.failure.plan;
+        self.without_idle_faults(plan, &self.runner.run_while(plan.clone(), &|| self.is_before(1.0))?.world)
+    }
+
+    /// Removes each kind of fault that had no effect in `world`, the test of the plan. After a fix, it would be a gap.
+    ///
+    /// Returns `None` if the plan then does not fail.
+    fn without_idle_faults(&self, plan: &Plan, world: &World) -> Option<Plan> {
+        let idle: Vec<_> = idle_kinds(world).collect();
+        let mut plan = plan.clone();
+        if idle.is_empty() {
+            return Some(plan);
+        }
+        plan.settings.planned_faults.retain(|fault| !idle.contains(&fault.action.fault()));
+        let run = self.runner.run_while(plan.clone(), &|| !self.runner.is_stopped())?;
+        (signature(&run.results).as_ref() == Some(&self.failure.signature)).then_some(plan)
     }
 
     /// In real time, a test takes many seconds. With a required fraction of successes, a correct node can fail another test.
