@@ -17,6 +17,7 @@ use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Action, PlannedFault};
+use crate::workbench::grade::Task;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{Observations, effects, purpose};
 use crate::workbench::workload;
@@ -105,6 +106,9 @@ impl<'a> Job<'a> {
             exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
+        if let Some(Exercise { task, .. }) = task.as_ref().filter(|_| is_exercise) {
+            follow_maelstrom(&mut plan, task, &program);
+        }
         if is_exercise && program.driver() == Driver::Traced {
             overlap_handlers(&mut plan, &program);
         }
@@ -216,6 +220,20 @@ impl<'a> Job<'a> {
         let words = self.flags(seed).filter(describes_test).words();
         words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
     }
+}
+
+/// Gives the tests of an exercise the starts and the partitions that decide it under Maelstrom.
+fn follow_maelstrom(plan: &mut Plan, task: &Task, program: &Program<'_>) {
+    /// Maelstrom starts 25 nodes within about this time.
+    const START_SPREAD: Duration = Duration::from_secs(1);
+
+    let search = &mut plan.settings.search;
+    // Timers that fire together add up to a higher latency, which only these limits measure. Real time has its own spread.
+    if !task.limits.is_empty() && program.is_virtual {
+        search.start_spread = START_SPREAD;
+    }
+    // Each set of consecutive seeds has one such test. With the default seeds, it is the last one.
+    search.long_partition_step = Some(task::test_count(task, true));
 }
 
 /// Lets some handlers of a node begin before others end, as a race detector needs.

@@ -24,6 +24,8 @@ pub(super) enum Event<E> {
     InitTimeout(usize),
     /// A node that has exited after a disk error restarts.
     Restart(usize),
+    /// A node that starts later than the test begins to run.
+    DelayedStart(usize),
     /// An event of the owner.
     Owner(E),
     /// An event of the owner, after all other events of the instant.

@@ -11,6 +11,7 @@ use super::{Cluster, Held, Node, PendingInit};
 use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, Dropped};
+use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::text::format::millis;
 
 /// Additional time for the response to `init` if the node lacks CPU time.
@@ -40,6 +41,21 @@ impl<E> Cluster<E> {
             Some(PendingInit { client, timeout, has_grace: false, has_written: false });
         self.nodes[node].started = self.now;
         self.pending_inits += 1;
+    }
+
+    /// Keeps a node that has just got its `init` from running for some time. The timeout of `init` starts after it.
+    ///
+    /// A later `init` alone would not move a timer that starts with the process.
+    pub(crate) fn delay_start(&mut self, node: usize, delay: Duration) {
+        let Node { pending_init: Some(init), started, .. } = &mut self.nodes[node] else { return };
+        if delay == Duration::ZERO {
+            return;
+        }
+        *started += delay;
+        self.agenda.cancel(init.timeout);
+        init.timeout = self.agenda.insert(*started + self.init_timeout, Event::InitTimeout(node));
+        self.agenda.insert(*started, Event::DelayedStart(node));
+        self.apply(vec![ProcessCommand::Pause(node)]);
     }
 
     /// The JSON members of a node's `init` after the type.

@@ -225,6 +225,7 @@ impl<E> Cluster<E> {
                 Event::Control(arrival) => self.handle_control(arrival.0, arrival.1, arrival.2),
                 Event::Datagram(arrival) => self.handle_datagram(arrival.0, arrival.1),
                 Event::InitTimeout(node) => self.handle_init_timeout(node),
+                Event::DelayedStart(node) => self.apply(vec![ProcessCommand::Resume(node)]),
                 Event::Restart(node) => self.restart(node),
                 Event::Owner(event) | Event::OwnerLast(event) => on_event(self, event),
             }

@@ -102,6 +102,8 @@ pub struct Nemesis {
     first_max: Duration,
     /// Whether the first random partition begins with the first request, as it mostly does in Maelstrom.
     starts_partitioned: bool,
+    /// The duration of the first random partition, if it lasts nearly for the whole test.
+    long_partition: Option<Duration>,
     sources: Vec<Source>,
     /// Faults so far, the earliest first.
     pub windows: Vec<Window>,
@@ -182,6 +184,7 @@ impl Nemesis {
             first_max: (interval + interval).min(Duration::from_micros(time_limit.as_micros() / 3)),
             // The first seed of a task is odd, and in real time it is the only one.
             starts_partitioned: settings.seed % 2 == 1,
+            long_partition: long_partition(settings),
             sources,
             windows: Vec::new(),
             skipped,
@@ -218,6 +221,10 @@ impl Nemesis {
                 None if *fault == Fault::Partition && self.nodes.len() == 1 => None,
                 None => Some(pace.pause(rng)),
             };
+        }
+
+        if let (Fault::Partition, Some(lasts), ..=2) = (*fault, self.long_partition, *delays) {
+            return Some(if *delays == 1 { Duration::ZERO } else { lasts });
         }
 
         let first_max = self.first_max.as_micros();
@@ -404,8 +411,20 @@ fn after_pause(fault: &PlannedFault, pause: Duration) -> (Duration, Option<Durat
     (fault.at + late, fault.lasts.map(|lasts| if lasts > late { lasts - late } else { lasts }))
 }
 
+/// Returns the duration of the [long partition](SearchOptions::long_partition_step) of a test, if it has one.
+fn long_partition(settings: &Settings) -> Option<Duration> {
+    let Settings { seed, time_limit, fault_interval, search, .. } = *settings;
+    // Maelstrom draws the length of a partition from 0 to twice the interval.
+    let is_possible = time_limit <= fault_interval * 2;
+    (is_possible && seed.is_multiple_of(search.long_partition_step?)).then(|| time_limit - time_limit / 20)
+}
+
 /// The shapes of a test's random partitions. Half of the varied tests repeat one shape, which some bugs need.
 fn shapes(settings: &Settings) -> &'static [Shape] {
+    // Values can cross a ring by way of other nodes.
+    if long_partition(settings).is_some() {
+        return &[Shape::Halves];
+    }
     if !settings.has_all_partitions {
         return Shape::MAELSTROM;
     }

@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::fault::{Fault, PlannedFault};
 use super::journal::{Address, Logging};
 use super::limits::Limits;
-use super::network::{Distribution, Latency};
+use super::network::{Distribution, Latency, mix};
 use super::scenario::Scenario;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
@@ -148,6 +148,10 @@ pub struct SearchOptions {
     /// A fault that is planned within the pause begins at its end. It ends at its planned time, or keeps its duration if that
     /// time is in the pause too.
     pub pause_after_init: Duration,
+    /// Each node starts at a random time within this span, so that the timers of the nodes do not fire together.
+    pub(crate) start_spread: Duration,
+    /// If the seed is a multiple of this number, the first random partition lasts nearly until the time limit.
+    pub(crate) long_partition_step: Option<u64>,
     /// Some node has to accept a write at the end of the test.
     pub(crate) requires_write: bool,
     pub(crate) separation: Separation,
@@ -271,6 +275,12 @@ impl Settings {
         self.search.init_timeout.unwrap_or(Duration::from_secs(10))
     }
 
+    /// Time after which a node starts.
+    pub(crate) fn start_delay(&self, node: usize) -> Duration {
+        let random = mix(mix(self.seed) ^ node as u64);
+        Duration::from_micros(random.checked_rem(self.search.start_spread.as_micros()).unwrap_or(0))
+    }
+
     /// Maximum nodes of a test.
     pub const NODES_MAX: usize = 1_000;
 
@@ -330,6 +340,7 @@ impl Settings {
         require_duration("time_limit", self.time_limit, Duration::ZERO)?;
         require_duration("latency.mean", self.latency.mean, Duration::ZERO)?;
         require_duration("pause_after_init", self.search.pause_after_init, Duration::ZERO)?;
+        require_duration("start_spread", self.search.start_spread, Duration::ZERO)?;
         require_duration("init_timeout", self.init_timeout(), Duration::from_millis(1))?;
         self.check_faults()?;
         if let Some(fault) = self.find_fault(|kind| !self.allows(kind)) {

@@ -85,6 +85,7 @@ impl World {
         let mut cluster = Cluster::new(&settings);
         for node in settings.node_numbers() {
             cluster.init(node);
+            cluster.delay_start(node, settings.start_delay(node));
         }
 
         let clients = Clients::new(workload, settings, operations);

@@ -247,8 +247,15 @@ impl Plan {
         }
         members.extend(self.chance.map(|chance| ("seeds", json!(chance))));
 
+        let has_start_spread = settings.search.start_spread > Duration::ZERO;
+        if has_start_spread {
+            members.push(("start_spread", json!(text(settings.search.start_spread))));
+        }
+
         // A plan has the oldest version that can describe it.
-        let version = if self.needs_version_5() || is_of_program {
+        let version = if has_start_spread {
+            6
+        } else if self.needs_version_5() || is_of_program {
             5
         } else if settings.search.requires_write {
             4
@@ -435,7 +442,7 @@ impl PlannedOperation {
 }
 
 /// The latest version of the format.
-const VERSION: u64 = 5;
+const VERSION: u64 = 6;
 
 /// The member that plans of all versions have.
 #[derive(Deserialize)]
@@ -480,6 +487,7 @@ struct File {
     start_seed: Option<u64>,
     pause_after_init: Option<String>,
     init_timeout: Option<String>,
+    start_spread: Option<String>,
     time_scale: Option<Json>,
     #[serde(default)]
     keeps_evidence: bool,
@@ -539,6 +547,9 @@ impl File {
         }
         if let Some(text) = &self.init_timeout {
             settings.search.init_timeout = Some(time("init_timeout", text)?);
+        }
+        if let Some(text) = &self.start_spread {
+            settings.search.start_spread = time("start_spread", text)?;
         }
         if let Some(text) = &self.latency {
             settings.latency.mean = time("latency", text)?;
