@@ -12,9 +12,9 @@ use crate::workbench::history::{Invocation, Names};
 use crate::workbench::text::format::Seconds;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{Workload, lin_kv};
-use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
+use crate::workbench::world::{Closing, ToClosed, World};
 
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
@@ -119,12 +119,17 @@ impl Gap {
 
     /// Returns the gap of a test in which Maelstrom would have stopped reading the output of a node.
     pub(crate) fn of_late_response(world: &World) -> Option<Self> {
-        let (node, at) = world.response_to_closed_client()?;
+        let ToClosed { node, at, after } = world.response_to_closed_client()?;
+        let cause = match after {
+            Closing::Timeout => "the timeout of its client",
+            Closing::InitOk => "its `init_ok` to the same client",
+            Closing::IndefiniteError => "its indefinite error to the same client",
+        };
         let is_test_of_maelstrom = world.workload().properties().is_in_maelstrom
             && world.faults().iter().all(|window| window.fault == Fault::Partition);
         is_test_of_maelstrom.then(|| {
             Self::LateResponse(format!(
-                "n{node} responded at {}, after the timeout of its client; Maelstrom then reads nothing more from the node",
+                "n{node} responded at {}, after {cause}; Maelstrom then reads nothing more from the node",
                 Seconds(at)
             ))
         })

@@ -16,8 +16,8 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub(crate) use self::clients::is_served;
 use self::clients::{Clients, Cluster};
+pub(crate) use self::clients::{Closing, ToClosed, is_served};
 use self::origin::Origin;
 use self::plan::{Plan, PlannedOperation, writer_of_file};
 use self::waits::Waits;
@@ -435,8 +435,8 @@ impl World {
         &self.clients.unexpected.late
     }
 
-    /// The node and the time of the first late response to a client that Maelstrom would have closed.
-    pub(crate) const fn response_to_closed_client(&self) -> Option<(usize, Instant)> {
+    /// The first message to a client that Maelstrom would have closed.
+    pub(crate) const fn response_to_closed_client(&self) -> Option<ToClosed> {
         self.clients.unexpected.first_to_closed
     }
 

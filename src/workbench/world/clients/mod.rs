@@ -22,7 +22,7 @@ use self::pauses::Pauses;
 pub(crate) use self::probes::{Probes, Progress, is_served};
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
-pub(crate) use self::unexpected::Unexpected;
+pub(crate) use self::unexpected::{Closing, ToClosed, Unexpected};
 use super::plan::PlannedOperation;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
@@ -153,6 +153,8 @@ struct SetupRequest {
 /// The purpose of a client.
 #[derive(Clone, Copy, Debug)]
 enum Role {
+    /// The client sent `init`.
+    Init,
     Worker(usize),
     /// The client sent the setup request to this node.
     Setup(usize),
@@ -160,11 +162,6 @@ enum Role {
     Closed {
         sent: u64,
     },
-}
-
-impl Role {
-    /// The role of a client that sent `init`.
-    const INIT: Self = Self::Closed { sent: 1 };
 }
 
 impl Clients {
@@ -295,7 +292,7 @@ impl Clients {
 
     fn open_client(&mut self, cluster: &mut Cluster, role: Role) -> usize {
         let number = cluster.open_client();
-        self.roles.resize(number, Role::INIT);
+        self.roles.resize(number, Role::Init);
         self.roles.push(role);
         number
     }

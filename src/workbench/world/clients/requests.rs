@@ -1,6 +1,6 @@
 //! Requests of clients, their responses and their timeouts.
 
-use super::{ClientEvent, Clients, Cluster, PendingRequest, Role, SetupRequest, Worker};
+use super::{ClientEvent, Clients, Closing, Cluster, PendingRequest, Role, SetupRequest, ToClosed, Worker};
 use crate::time::{Duration, Instant};
 use crate::workbench::cluster::{ProtocolError, ProtocolErrorKind, Response, ResponsePart};
 use crate::workbench::history::{ErrorKind, Outcome};
@@ -85,10 +85,21 @@ impl Clients {
         response: &Response<'_>,
     ) -> Result<(), ProtocolError> {
         let &Response { client, in_reply_to, line, .. } = response;
-        if self.unexpected.is_to_closed(client, in_reply_to) {
-            self.unexpected.first_to_closed.get_or_insert((response.node, cluster.now));
+        let role = self.roles.get(client).copied().unwrap_or(Role::Init);
+        let closing = match role {
+            // The cluster takes the first response to `init`.
+            Role::Init => Some(Closing::InitOk),
+            _ => self.unexpected.closing(client, matches!(role, Role::Worker(_)), in_reply_to),
+        };
+        if let Some(after) = closing {
+            self.unexpected.first_to_closed.get_or_insert(ToClosed {
+                node: response.node,
+                at: cluster.now,
+                after,
+            });
         }
-        match self.roles.get(client).copied().unwrap_or(Role::INIT) {
+
+        match role {
             Role::Setup(node) if in_reply_to == Some(1) => {
                 return self.handle_setup_response(cluster, node, response);
             }
@@ -106,13 +117,28 @@ impl Clients {
                     self.probes.note_response(node);
                 }
             }
-            Role::Closed { sent } => {
-                if self.unexpected.note(client, sent, in_reply_to, line) {
-                    self.probes.note_response(response.node);
-                }
-            }
+            Role::Init => self.note_response_to_closed(response, 1),
+            Role::Closed { sent } => self.note_response_to_closed(response, sent),
         }
         Ok(())
+    }
+
+    /// Counts a response to a closed client that has sent this many requests.
+    fn note_response_to_closed(&mut self, response: &Response<'_>, sent: u64) {
+        if self.unexpected.note(response.client, sent, response.in_reply_to, response.line) {
+            self.probes.note_response(response.node);
+        }
+    }
+
+    /// Notes that Maelstrom would close the client of a worker after this request, unless its workload keeps it.
+    fn close_in_maelstrom(&mut self, worker: usize, request: &PendingRequest, cause: Closing) {
+        let invocation = &self.operations.history[request.invocation];
+        // Maelstrom sends no probes.
+        if !invocation.is_probe
+            && !self.workload.properties().keeps_client_after.contains(&invocation.operation.f)
+        {
+            self.unexpected.close(self.workers[worker].client_number, cause, request.msg_id);
+        }
     }
 
     /// Handles the response that a worker waits for. A malformed response leaves the operation indeterminate.
@@ -126,6 +152,10 @@ impl Clients {
         cluster.cancel(request.timeout);
         match self.pass_to_client(worker, request, response) {
             Ok(step) => {
+                let error = self.operations.history[request.invocation].error;
+                if matches!(error, Some(ErrorKind::Code(code)) if !code.is_definite()) {
+                    self.close_in_maelstrom(worker, request, Closing::IndefiniteError);
+                }
                 self.take_step(cluster, worker, request.invocation, step);
                 Ok(())
             }
@@ -178,20 +208,16 @@ impl Clients {
 
     /// Handles the timeout of a worker's request.
     pub(super) fn handle_timeout(&mut self, cluster: &mut Cluster, worker: usize) {
-        let Worker { node, client_number, ref mut pending, ref mut client, .. } = self.workers[worker];
-        let Some(PendingRequest { invocation, msg_id, .. }) = pending.take() else { return };
+        let Worker { node, client_number, ref mut pending, .. } = self.workers[worker];
+        let Some(request) = pending.take() else { return };
         self.probes.note_timeout(node);
-        self.unexpected.note_timeout(client_number, msg_id);
+        self.unexpected.note_timeout(client_number, request.msg_id);
+        self.close_in_maelstrom(worker, &request, Closing::Timeout);
 
-        let operation = self.operations.operation(invocation);
-        // Maelstrom sends no probes.
-        if !self.operations.history[invocation].is_probe
-            && !self.workload.properties().keeps_client_after.contains(&operation.f)
-        {
-            self.unexpected.closed.insert(client_number);
-        }
-        let step = client.failed(operation, &CallFailure::Timeout, &mut self.request_body);
-        self.take_step(cluster, worker, invocation, step);
+        let operation = self.operations.operation(request.invocation);
+        let step =
+            self.workers[worker].client.failed(operation, &CallFailure::Timeout, &mut self.request_body);
+        self.take_step(cluster, worker, request.invocation, step);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Responses that no client waits for: late responses, repeated responses, and responses that match no request.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::time::Instant;
 use crate::workbench::cluster::UnexpectedReplies;
@@ -10,10 +10,10 @@ use crate::workbench::cluster::UnexpectedReplies;
 pub(crate) struct Unexpected {
     /// Responses after the client's timeout.
     pub(crate) late: UnexpectedReplies,
-    /// The clients that Maelstrom would have closed after a timeout.
-    pub(super) closed: BTreeSet<usize>,
-    /// The node and the time of the first late response to such a client.
-    pub(crate) first_to_closed: Option<(usize, Instant)>,
+    /// The clients of workers that Maelstrom would have closed, with the cause and the last `msg_id` before it.
+    closed: BTreeMap<usize, (Closing, u64)>,
+    /// The first message to a client that Maelstrom would have closed.
+    pub(crate) first_to_closed: Option<ToClosed>,
     /// Second and later responses to a request.
     pub(crate) repeated: UnexpectedReplies,
     /// Responses that match no request.
@@ -24,16 +24,39 @@ pub(crate) struct Unexpected {
     timed_out: BTreeSet<(usize, u64)>,
 }
 
+/// Why Maelstrom closes a client.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Closing {
+    Timeout,
+    InitOk,
+    IndefiniteError,
+}
+
+/// A message to a client that Maelstrom would have closed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ToClosed {
+    pub(crate) node: usize,
+    pub(crate) at: Instant,
+    pub(crate) after: Closing,
+}
+
 impl Unexpected {
     pub(super) fn note_timeout(&mut self, client: usize, msg_id: u64) {
         self.timeouts += 1;
         self.timed_out.insert((client, msg_id));
     }
 
-    /// Whether a response is late, and Maelstrom would have closed its client.
-    pub(super) fn is_to_closed(&self, client: usize, in_reply_to: Option<u64>) -> bool {
-        self.closed.contains(&client)
-            && in_reply_to.is_some_and(|msg_id| self.timed_out.contains(&(client, msg_id)))
+    /// Notes that Maelstrom would close a client after its request with this `msg_id`.
+    pub(super) fn close(&mut self, client: usize, cause: Closing, msg_id: u64) {
+        self.closed.insert(client, (cause, msg_id));
+    }
+
+    /// Returns why Maelstrom would have closed the receiver of a response.
+    ///
+    /// Our client can stay open after a request without an effect. Its later requests stand for those of a new client.
+    pub(super) fn closing(&self, client: usize, is_open: bool, in_reply_to: Option<u64>) -> Option<Closing> {
+        let &(cause, last) = self.closed.get(&client)?;
+        (!is_open || in_reply_to.is_some_and(|msg_id| msg_id <= last)).then_some(cause)
     }
 
     /// Counts a response to a client that has sent this many requests. Returns whether the response matches a request.
