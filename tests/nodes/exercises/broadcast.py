@@ -53,7 +53,7 @@ def on_batch(body):
 
 
 def send_batch(key, batch, attempts):
-    if attempts != {"no-retries": 1, "three-attempts": 3}.get(mistake):
+    if attempts != {"no-retries": 1, "three-attempts": 3, "twelve-attempts": 12}.get(mistake):
         unacknowledged[key] = batch, attempts
     node.call(key[1], {"type": "batch", "values": batch}, lambda _: unacknowledged.pop(key, None))
 

@@ -127,6 +127,26 @@ def on_late(request):
         reply(request)
 
 
+def on_twice(request):
+    """The first request gets the error of the second argument, and then a success."""
+    if me.setdefault("first", request) is request:
+        reply(dict(request), type="error", code=int(sys.argv[2]))
+    reply(request)
+
+
+def on_stale_then_endless(request):
+    """Each node has its own register. After half a second, each request starts an exchange without end."""
+    body = request["body"]
+    if body["type"] == "ball" or time.monotonic() > me["started"] + 0.5:
+        send(peers()[0], type="ball")
+        send(peers()[0], type="ball")
+    elif body["type"] == "write":
+        registers[body["key"]] = body["value"]
+        reply(request)
+    else:
+        reply(request, value=registers.get(body["key"]))
+
+
 def on_refuses_after_a_rest(request):
     is_rested = time.monotonic() > me.get("used", me["started"]) + 5
     me["used"] = time.monotonic()
@@ -165,6 +185,8 @@ def handle(message):
         me.update(body, started=time.monotonic())
         if BEHAVIOUR == "slow_init":
             gossip_without_reading()
+        if BEHAVIOUR == "two-inits":
+            reply(dict(message))
         reply(message)
     elif body["type"] != "gossip":
         globals().get("on_" + BEHAVIOUR, on_alone)(message)

@@ -136,13 +136,13 @@ fn an_unknown_version_is_refused() {
         path.to_str().unwrap().to_owned()
     };
     // Some editors write a byte order mark.
-    let plan = file("plan.json", "\u{feff}{\"version\": 6, \"workload\": \"echo\", \"later\": 1}");
+    let plan = file("plan.json", "\u{feff}{\"version\": 7, \"workload\": \"echo\", \"later\": 1}");
     let history =
         file("history.jsonl", r#"{"index":0,"type":"invoke","process":0,"f":"echo","value":1,"version":2}"#);
     let trace = file("trace.jsonl", r#"{"version":2,"ts_us":1}"#);
     let summary = file("summary.json", r#"{"version":2,"seed":1,"later":1}"#);
     for (args, status, expected) in [
-        (&["test", "--sim", "--plan", &plan][..], 254, "plan.json: version 6 needs a newer messenger"),
+        (&["test", "--sim", "--plan", &plan][..], 254, "plan.json: version 7 needs a newer messenger"),
         (
             &["check", "-w", "echo", &history],
             254,

@@ -89,6 +89,7 @@ fn broadcast() {
         correct,
         ("broadcast.py no-retries 0.2", "lost value"),
         ("broadcast.py three-attempts 0.2", "lost value"),
+        ("broadcast.py twelve-attempts 0.2", "lost value"),
     ];
     grade("3c", Full, &solutions);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::gaps::{assert_gap, stdout, write_suite};
 use crate::support::{numbered_folder, python, run_in};
@@ -50,10 +50,10 @@ fn a_deadline_of_the_node_that_the_cost_exceeds_is_unknown() {
 
 #[test]
 #[ignore = "slow"]
-fn messages_that_circle_with_a_latency_end_the_test() {
+fn messages_that_circle_with_a_latency_go_on_until_the_time_limit() {
     let Some(root) = &prepare() else { return };
-    let output = run_in(root, &format!("test -w echo --node-count 2 --latency 1 --seed 1 {BIN} circle"), 2);
-    assert!(output.contains("while no request was open, most often of type \"ball\""), "{output}");
+    let test = "test -w echo --node-count 2 --latency 1 --rate 1 --time-limit 1 --seed 1";
+    run_in(root, &format!("{test} {BIN} circle"), 0);
 }
 
 #[test]
@@ -145,6 +145,68 @@ fn a_late_response_is_a_gap_where_maelstrom_has_closed_the_client() {
     ] {
         stdout(root, &harmless, "--strict", 0);
     }
+}
+
+#[test]
+fn a_second_response_is_a_gap_where_maelstrom_has_closed_the_client() {
+    let Some(root) = &prepare() else { return };
+    let test = format!("test -w echo --node-count 1 --time-limit 1 --seed 1 {BIN}");
+    assert_gap(root, &format!("{test} two-inits"), "late response: n0 responded at ");
+    assert!(stdout(root, &format!("{test} twice 13"), "--strict", 2).contains("after its indefinite error"));
+    stdout(root, &format!("{test} twice 11"), "--strict", 0);
+}
+
+#[test]
+fn a_limit_keeps_an_earlier_anomaly() {
+    let Some(root) = &prepare() else { return };
+    let run = |reader: usize, status| {
+        let operations = json!([
+            {"at": "10ms", "worker": 0, "f": "write", "value": [0, 1]},
+            {"at": "100ms", "worker": reader, "f": "read", "value": [0, null]},
+            {"at": "1s", "worker": 0, "f": "write", "value": [0, 2]},
+        ]);
+        let plan = json!({"workload": "lin-kv", "nodes": 2, "workers": 2, "time_limit": "2s", "operations": operations});
+        fs::write(root.join("a.json"), plan.to_string()).unwrap();
+        let output = run_in(root, &format!("test --plan a.json {BIN} stale_then_endless"), status);
+        assert!(output.contains("without end"), "{output}");
+        output
+    };
+    assert!(run(1, 1).contains("not linearizable"));
+    run(0, 2);
+}
+
+#[test]
+fn the_last_test_of_a_task_has_a_partition_until_near_its_time_limit() {
+    let root = &numbered_folder();
+    for task in ["3c", "4", "6b", "6c"] {
+        run_in(root, &format!("test --task {task} --sim"), 0);
+        let first = latest(root, "plan.json")[0]["faults"][0].to_string();
+        assert!(first.contains(" at 10ms for 19s"), "{task}: {first}");
+    }
+}
+
+#[test]
+fn the_nodes_of_3e_start_at_different_times_also_in_its_plan() {
+    let root = &numbered_folder();
+    let starts = || {
+        let journal = latest(root, "journal.jsonl");
+        let responses = journal.iter().filter(|message| message["body"]["type"] == "init_ok");
+        responses.map(|message| message["sent_us"].as_u64().unwrap()).collect::<BTreeSet<_>>()
+    };
+    run_in(root, "test --task 3e --sim --seed 1 --time-limit 1", 0);
+    let times = starts();
+    assert!(times.len() == 25 && (500_000..1_010_000).contains(times.last().unwrap()), "{times:?}");
+
+    let mut plan = latest(root, "plan.json").remove(0);
+    assert_eq!(plan["version"], 6);
+    fs::write(root.join("a.json"), plan.to_string()).unwrap();
+    run_in(root, "test --plan a.json --sim", 0);
+    assert_eq!(starts(), times);
+
+    plan.as_object_mut().unwrap().remove("start_spread");
+    fs::write(root.join("a.json"), plan.to_string()).unwrap();
+    run_in(root, "test --task 3e --plan a.json --sim", 0);
+    assert!(starts().last().unwrap() < &10_000);
 }
 
 #[test]

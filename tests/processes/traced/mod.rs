@@ -8,6 +8,7 @@ mod failures;
 mod fairness;
 mod first_mistakes;
 mod gaps;
+mod handling;
 mod host_options;
 mod identity;
 mod launch;

@@ -124,6 +124,48 @@ fn all_seeds_have_one_report_and_flags_choose_other_seeds() {
 }
 
 #[test]
+fn fewer_seeds_than_a_plan_needs_are_a_gap_that_names_a_command() {
+    let Some(root) = with_node("few") else { return };
+    for (flags, ran) in [("--sim --seed 7", 1), ("--sim --test-count 3", 3), ("--no-sim", 1)] {
+        let output = run_in(&root, &format!("test --plan a.json --strict {flags} --bin ./node.py -- 0 0"), 2);
+        assert!(output.contains(&format!("the failure needs 4 seeds, and only {ran} ran")), "{output}");
+        assert!(run_in(&root, command_of_gap(&output), 0).contains("passed 4 seeds"), "{output}");
+    }
+    run_in(&root, &format!("test --plan a.json --strict --test-count 4 {BIN} 0 0"), 0);
+}
+
+#[test]
+fn one_test_of_a_task_is_a_gap_that_names_the_task() {
+    let Some(root) = with_node("task") else { return };
+    run_in(&root, &format!("test --task 1 {BIN} 256 0"), 1);
+    for command in ["test", "explore"] {
+        let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);
+        assert!(output.contains("the failure needs 3 seeds, and only 1 ran"), "{output}");
+        assert!(command_of_gap(&output).contains("--task 1"), "{output}");
+        run_in(&root, command_of_gap(&output), 0);
+    }
+}
+
+/// Returns the arguments of the command that a gap names.
+fn command_of_gap(output: &str) -> &str {
+    let (_, command) = output.split_once("run them with: ").unwrap();
+    command.lines().next().unwrap().split_once(' ').unwrap().1
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_saved_plan_has_no_fault_without_an_effect() {
+    let Some(root) = with_node("idle") else { return };
+    let plan = r#"{"workload": "echo", "nodes": 2, "time_limit": "1s", "faults": ["partition n0|n1 at 0s"],
+        "operations": [{"at": "0s", "worker": 0, "f": "echo", "value": "a"}]}"#;
+    fs::write(root.join("a.json"), plan).unwrap();
+    // Without a reduction, the failed test keeps its partition.
+    run_in(&root, &format!("explore --plan a.json --shrink 0 --regressions saved {BIN} 256 0"), 1);
+    run_in(&root, &format!("test --plan saved {BIN} 256 0"), 1);
+    run_in(&root, &format!("test --plan saved --strict {BIN} 0 0"), 0);
+}
+
+#[test]
 fn a_seed_that_fails_only_once_is_no_pass() {
     let Some(root) = with_node("once") else { return };
     let output = run_in(&root, &format!("test --plan a.json {BIN} 0 0 once"), 255);

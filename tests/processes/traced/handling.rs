@@ -1,0 +1,105 @@
+//! A pass shows that each node has handled each type of request.
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::json;
+
+use super::gaps::{assert_gap, stdout, write_suite};
+use crate::support::{numbered_folder, python};
+
+/// A counter whose sum is at n0. The first argument is the response of n1 to `add`: `ok`, `none` or an error code. While
+/// the file of the second argument has lines, each start of n1 removes one and ignores `add`.
+const NODE: &str = "
+import json, sys
+def send(dest, **body):
+    print(json.dumps(dict(src=me, dest=dest, body=body)), flush=True)
+def reply(request, **body):
+    send(request['src'], **{'type': request['body']['type'] + '_ok', 'in_reply_to': request['body']['msg_id'], **body})
+total, code = 0, sys.argv[1]
+for line in sys.stdin:
+    message = json.loads(line)
+    me, body = message['dest'], message['body']
+    if body['type'] == 'init':
+        if me == 'n1' and sys.argv[2:]:
+            with open(sys.argv[2], 'r+') as file:
+                left = len(file.read())
+                file.truncate(max(left - 1, 0))
+            code = 'none' if left else 'ok'
+        reply(message)
+    elif body['type'] == 'add' and me == 'n1' and code != 'ok':
+        if code != 'none': reply(message, type='error', code=int(code))
+    elif body['type'] == 'done':
+        reply(body['request'], **body['fields'])
+    elif me != 'n0':
+        send('n0', type='forward', request=message)
+    else:
+        request = body.get('request', message)
+        total += request['body'].get('delta', 0)
+        fields = {'value': total} if request['body']['type'] == 'read' else {}
+        if request is message: reply(message, **fields)
+        else: send(message['src'], type='done', request=request, fields=fields)
+";
+
+const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
+const BIN: &str = "--sim --bin ./node.py --";
+const GAP: &str = "never handled: add at n1; each request outside faults";
+
+fn prepare() -> Option<PathBuf> {
+    let root = numbered_folder();
+    python(&root.join("node.py"), NODE).map(|()| root)
+}
+
+#[test]
+fn a_node_that_ignores_a_type_is_a_gap_of_each_command() {
+    let Some(root) = &prepare() else { return };
+    write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
+    let test = format!("test {COUNTER} --seed 1");
+    for command in [&test, &format!("explore {COUNTER} --nemesis none --seeds 2"), "grade suite.toml"] {
+        assert_gap(root, &format!("{command} {BIN} none"), &format!("{GAP} timed out"));
+        stdout(root, &format!("{command} {BIN} ok"), "--strict", 0);
+    }
+    assert!(!stdout(root, &format!("{test} {BIN} none"), "", 0).contains("Everything looks good"));
+}
+
+#[test]
+fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
+    let Some(root) = &prepare() else { return };
+    let run = |faults: &[&str], code: &str, status| {
+        let operations = json!([
+            {"at": "0s", "worker": 0, "f": "add", "value": 1},
+            {"at": "1s", "worker": 1, "f": "add", "value": 2},
+        ]);
+        let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "2s", "faults": faults, "operations": operations});
+        fs::write(root.join("a.json"), plan.to_string()).unwrap();
+        stdout(root, &format!("test --plan a.json {BIN} {code}"), "--strict", status)
+    };
+    for code in ["10", "12", "13"] {
+        assert!(run(&[], code, 2).contains(&format!("{GAP} got error {code}")));
+    }
+    run(&[], "11", 0);
+
+    // The fault explains a timeout, but no missing handler.
+    let pause = ["pause n1 at 0.9s for 0.5s"];
+    run(&pause, "none", 0);
+    assert!(run(&pause, "10", 2).contains(GAP));
+}
+
+#[test]
+fn one_test_or_shard_that_handles_a_type_is_enough() {
+    let Some(root) = &prepare() else { return };
+    let run = |command: &str, deaf_starts: usize, status| {
+        fs::write(root.join("starts"), "\n".repeat(deaf_starts)).unwrap();
+        stdout(root, &format!("{command} {BIN} ok starts"), "--strict", status)
+    };
+    write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
+    run("grade suite.toml", 1, 0);
+    assert!(run("grade suite.toml", 2, 2).contains(GAP));
+
+    let search = format!("explore {COUNTER} --nemesis none --seeds 1");
+    assert!(run(&format!("{search} --shard 1/2 --summary 1.json"), 99, 2).contains(GAP));
+    run(&format!("{search} --shard 2/2 --summary 2.json"), 0, 0);
+    for files in ["1.json 2.json", "2.json 1.json"] {
+        stdout(root, &format!("merge {files}"), "--strict", 0);
+    }
+}
