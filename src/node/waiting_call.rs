@@ -106,7 +106,7 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
 impl NewWork for Box<UnsentCall> {
     #[inline(always)]
     fn into_command<H>(mut self, waiter: WaiterKey, shared: &Shared<H>) -> Command<H> {
-        self.cancellation = shared.current.borrow().clone();
+        self.cancellation.clone_from(&shared.current.borrow());
         Command::SendCall(waiter, self)
     }
 }
