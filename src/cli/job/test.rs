@@ -140,8 +140,9 @@ impl<'a> Job<'a> {
 
     /// Returns the gap of tests that are too few for the failure that they repeat.
     fn gap_of_seeds(&self, line: &CommandLine<'_>) -> Option<Gap> {
-        if let Some(WholeTask { tests, command }) = &self.whole_task {
-            return Gap::of_seeds(self.count, *tests, || command.clone());
+        // Other seeds of one test do not have the faults of the task's other tests.
+        if let Some(WholeTask { tests: tests @ 2.., command }) = &self.whole_task {
+            return Gap::of_seeds(1, *tests, || command.clone());
         }
         // The suite of a grade can choose the seeds of a plan.
         if self.has_seeds_of_plan() || (self.flags.has("--graded") && self.flags.has("--seed")) {

@@ -68,7 +68,7 @@ pub(crate) struct Outcome {
     /// The name of the task, with the flags that have changed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) task: Option<String>,
-    /// Whether the time limit was lowered, because the test had already failed.
+    /// Whether the test ended after it had already failed: with a lowered time limit, or at another limit.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) is_shortened: bool,
     /// Whether `--last` has run the test.
@@ -211,7 +211,7 @@ impl Outcome {
             faults: world.faults().iter().map(fault).collect(),
             program: report.program.to_owned(),
             command: report.command.map(str::to_owned),
-            is_shortened: world.is_shortened(),
+            is_shortened: world.is_shortened() || results.is_from_before_limit(world),
             seed: Some(settings.seed),
             nodes: settings.nodes,
             concurrency: settings.workers,

@@ -123,7 +123,7 @@ impl Gap {
         let cause = match after {
             Closing::Timeout => "the timeout of its client",
             Closing::InitOk => "its `init_ok` to the same client",
-            Closing::IndefiniteError => "its indefinite error to the same client",
+            Closing::IndeterminateError => "its indeterminate error to the same client",
         };
         let is_test_of_maelstrom = world.workload().properties().is_in_maelstrom
             && world.faults().iter().all(|window| window.fault == Fault::Partition);
@@ -141,7 +141,7 @@ impl Gap {
     }
 
     /// Returns when several tests have the gap, and where a command prints it.
-    const fn handling(&self) -> (Rule, Place) {
+    const fn rule_and_place(&self) -> (Rule, Place) {
         match self {
             Self::OwnNode => (Rule::AllTests, Place::Heading),
             Self::ChangedTask(_) => (Rule::AllTests, Place::Conclusion),
@@ -169,11 +169,11 @@ impl Gap {
     }
 
     pub(crate) const fn place(&self) -> Place {
-        self.handling().1
+        self.rule_and_place().1
     }
 
     const fn needs_one_test(&self) -> bool {
-        matches!(self.handling().0, Rule::AnyTest)
+        matches!(self.rule_and_place().0, Rule::AnyTest)
     }
 
     /// Adds the seed and the report to the gap of one test, for an output that covers several tests.
@@ -235,7 +235,7 @@ impl fmt::Display for Gap {
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
             Self::FewSeeds { ran, needed, command } => {
-                write!(f, "the failure needs {needed} seeds, and only {ran} ran; run them with: {command}")
+                write!(f, "only {ran} of {needed} seeds ran; run them all with: {command}")
             }
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {

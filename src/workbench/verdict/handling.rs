@@ -9,9 +9,8 @@ use super::{affects, logged, recovery_time};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::environment::fault::Fault;
-use crate::workbench::history::{ErrorKind, Invocation, Outcome};
 use crate::workbench::text::format::list;
-use crate::workbench::world::{World, is_served};
+use crate::workbench::world::{EndedRequest, RequestEnd, RequestsByType, World, is_served};
 
 /// Maximum nodes that a gap names.
 const NODES_MAX: usize = 10;
@@ -29,30 +28,23 @@ impl Handling {
     /// The result of no test.
     pub(crate) const NONE: Self = Self { handled: BTreeSet::new(), failed: BTreeSet::new() };
 
-    /// Probes do not count, because the test has chosen them, and not the workload or the plan.
     pub(crate) fn of(world: &World) -> Self {
-        let counts = |request: &&Invocation| request.was_sent() && request.is_complete() && !request.is_probe;
-        let requests = world.history().iter().filter(counts);
-
-        let mut pairs = BTreeSet::new();
-        for request in requests.clone().filter(|request| is_handled(request)) {
-            pairs.insert((request.operation.f, request.node));
-        }
-
-        let unhandled: Vec<_> =
-            requests.filter(|request| !pairs.contains(&(request.operation.f, request.node))).collect();
-        let mut failed = BTreeSet::new();
-        if !unhandled.is_empty() {
+        let RequestsByType { handled, failed } = world.requests_by_type();
+        let mut failed: Vec<_> =
+            failed.iter().filter(|request| !handled.contains(&(request.node, request.kind))).collect();
+        if !failed.is_empty() {
             let excuses = Excuses::of(world);
-            for request in unhandled.into_iter().filter(|request| !excuses.explain(request)) {
-                failed.insert((
-                    request.operation.f.to_owned(),
-                    request.node,
-                    code(request).map(|code| code.0),
-                ));
-            }
+            failed.retain(|request| !excuses.explain(request));
         }
-        Self { handled: pairs.into_iter().map(|(kind, node)| (kind.to_owned(), node)).collect(), failed }
+
+        let entry = |request: &EndedRequest| {
+            let code = if let RequestEnd::Error(code) = request.end { Some(code.0) } else { None };
+            (request.kind.to_owned(), request.node, code)
+        };
+        Self {
+            handled: handled.iter().map(|&(node, kind)| (kind.to_owned(), node)).collect(),
+            failed: failed.into_iter().map(entry).collect(),
+        }
     }
 
     /// Adds another test of the same program.
@@ -78,7 +70,7 @@ impl Handling {
     }
 }
 
-/// `add at n1 and n2; each request outside faults timed out`.
+/// `add at n1 and n2; the requests timed out`.
 fn describe(kind: &str, nodes: &BTreeSet<usize>, codes: &BTreeSet<Option<i64>>) -> String {
     let mut names: Vec<_> = nodes.iter().take(NODES_MAX).map(|node| format!("n{node}")).collect();
     if nodes.len() > NODES_MAX {
@@ -88,26 +80,12 @@ fn describe(kind: &str, nodes: &BTreeSet<usize>, codes: &BTreeSet<Option<i64>>) 
         .iter()
         .map(|code| code.map_or("timed out".to_owned(), |code| format!("got error {code}")))
         .collect();
-    format!("{kind} at {}; each request outside faults {}", list(names), results.join(" or "))
-}
-
-const fn code(request: &Invocation) -> Option<ErrorCode> {
-    if let Some(ErrorKind::Code(code)) = request.error { Some(code) } else { None }
-}
-
-/// Whether a request has succeeded, or the node has refused it. With error 0, the node only reports a timeout.
-fn is_handled(request: &Invocation) -> bool {
-    let has_failed = matches!(
-        code(request),
-        Some(ErrorCode::TIMEOUT | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH)
-    );
-    !has_failed && !matches!(request.outcome, Outcome::Silence { .. })
+    format!("{kind} at {}; the requests {}", list(names), results.join(" or "))
 }
 
 /// The reasons why a correct node can fail to handle a request.
 struct Excuses<'a> {
     world: &'a World,
-    /// Until this time, the nodes can lack their first leader.
     elected: Instant,
     /// The node and the time of each exception on stderr.
     exceptions: Vec<(usize, Instant)>,
@@ -115,34 +93,44 @@ struct Excuses<'a> {
 
 impl<'a> Excuses<'a> {
     fn of(world: &'a World) -> Self {
-        let mut elected = Instant::START;
-        if world.workload().may_need_a_leader() {
-            // An `assign` of `kafka` can succeed without a request.
-            let served =
-                world.history().iter().filter(|other| is_served(other) && other.operation.f != "assign");
-            elected = served.map(|other| other.interval.completed).min().unwrap_or(Instant::END);
-        }
-        Self { world, elected, exceptions: logged::exceptions(world) }
+        Self { world, elected: first_election(world), exceptions: logged::exceptions(world) }
     }
 
-    fn explain(&self, request: &Invocation) -> bool {
-        let interval = request.interval;
+    fn explain(&self, request: &EndedRequest) -> bool {
+        let &EndedRequest { node, interval, end, .. } = request;
         // No fault causes these errors.
-        if matches!(code(request), Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)) {
+        if matches!(end, RequestEnd::Error(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)) {
             return false;
         }
         // Nor does it explain an exception in the code of the node.
         let open = interval.invoked..=interval.completed;
-        if self.exceptions.iter().any(|(node, at)| *node == request.node && open.contains(at)) {
+        if self.exceptions.iter().any(|(thrower, at)| *thrower == node && open.contains(at)) {
             return false;
+        }
+        if interval.invoked < self.elected && end != RequestEnd::Error(ErrorCode::CRASH) {
+            return true;
         }
 
         let recovery = recovery_time(self.world.settings());
         // A partition does nothing to nodes that only call services.
         let mut faults =
             self.world.faults().iter().filter(|window| window.fault != Fault::Partition || window.effect > 0);
-        interval.invoked < self.elected || faults.any(|window| affects(window, interval, recovery))
+        faults.any(|window| affects(window, interval, recovery))
     }
+}
+
+/// Returns the time until which a request can time out because the nodes lack their first leader.
+fn first_election(world: &World) -> Instant {
+    let (settings, history) = (world.settings(), world.history());
+    let Some(first) = history.first().filter(|_| world.workload().may_need_a_leader() && settings.nodes > 1)
+    else {
+        return Instant::START;
+    };
+    // An `assign` of `kafka` can succeed without a request.
+    let served = history.iter().filter(|other| is_served(other) && other.operation.f != "assign");
+    served
+        .map(|other| other.interval.completed)
+        .fold(first.interval.invoked + recovery_time(settings), Instant::min)
 }
 
 #[cfg(test)]
@@ -167,12 +155,14 @@ mod tests {
             let mut all = tests.to_vec();
             all.insert(position, handled());
             let mut sum = Handling::default();
-            all.into_iter().for_each(|test| sum.add(test));
+            for test in all {
+                sum.add(test);
+            }
             assert_eq!(
                 sentences(&sum),
                 [
-                    "never handled: add at n2 and n3; each request outside faults timed out or got error 13",
-                    "never handled: read at n1; each request outside faults got error 10",
+                    "never handled: add at n2 and n3; the requests timed out or got error 13",
+                    "never handled: read at n1; the requests got error 10",
                 ]
             );
         }

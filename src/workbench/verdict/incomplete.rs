@@ -18,24 +18,29 @@ impl Results {
         }
     }
 
-    /// Whether a limit has ended the test, and the checker has found an anomaly that no missing event can explain.
-    pub(super) fn has_anomaly_before_limit(&mut self, world: &World) -> bool {
-        let has_reached_limit =
-            self.failure.as_ref().is_some_and(|failure| matches!(failure.kind, FailureKind::Limit(_)));
-        if !has_reached_limit || self.finding.verdict() != Verdict::Invalid {
+    /// Makes a test that a limit has ended invalid, if it has an anomaly that no missing event can explain.
+    ///
+    /// The limit then becomes a note. Returns whether the test has its verdict.
+    pub(super) fn judge_before_limit(&mut self, world: &World) -> bool {
+        let Some(Failure { kind: FailureKind::Limit(_), node, at, reason, .. }) = world.failure() else {
+            return false;
+        };
+        if self.finding.verdict() == Verdict::Invalid {
+            self.discard_provisional_anomalies(world);
+        }
+        if self.finding.verdict() != Verdict::Invalid {
             return false;
         }
-        self.discard_provisional_anomalies(world);
-        self.finding.verdict() == Verdict::Invalid
+        self.judge_incomplete(world);
+        self.notes.push(format!("n{node} ended the test after {}: {reason}", Seconds(*at)));
+        true
     }
 
-    /// Makes a test invalid that [has an anomaly before its limit](Self::has_anomaly_before_limit). The limit is a note.
-    pub(super) fn judge_before_limit(&mut self, world: &World) {
-        let limit = self.failure.take();
-        self.judge_incomplete(world);
-        if let Some(Failure { node, at, reason, .. }) = limit {
-            self.notes.push(format!("n{node} ended the test after {}: {reason}", Seconds(at)));
-        }
+    /// Whether the verdict rests on the part of the test before a limit.
+    pub(crate) fn is_from_before_limit(&self, world: &World) -> bool {
+        let has_reached_limit =
+            world.failure().is_some_and(|failure| matches!(failure.kind, FailureKind::Limit(_)));
+        has_reached_limit && self.failure.is_none() && self.verdict == Verdict::Invalid
     }
 
     /// Sets the reasons and the verdict of a test that ended early, which is never valid.

@@ -570,9 +570,7 @@ impl Results {
         };
         if world.is_abandoned() {
             results.judge_incomplete(world);
-        } else if results.has_anomaly_before_limit(world) {
-            results.judge_before_limit(world);
-        } else {
+        } else if !results.judge_before_limit(world) {
             results.judge(world, verdict, purpose);
         }
         results.demote_unrelated_error();

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::clients::{Clients, Cluster};
-pub(crate) use self::clients::{Closing, ToClosed, is_served};
+pub(crate) use self::clients::{Closing, EndedRequest, RequestEnd, RequestsByType, ToClosed, is_served};
 use self::origin::Origin;
 use self::plan::{Plan, PlannedOperation, writer_of_file};
 use self::waits::Waits;
@@ -433,6 +433,10 @@ impl World {
     /// Responses after the client's timeout.
     pub const fn late_answers(&self) -> &UnexpectedReplies {
         &self.clients.unexpected.late
+    }
+
+    pub(crate) const fn requests_by_type(&self) -> &RequestsByType {
+        &self.clients.by_type
     }
 
     /// The first message to a client that Maelstrom would have closed.

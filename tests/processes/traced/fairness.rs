@@ -152,7 +152,9 @@ fn a_second_response_is_a_gap_where_maelstrom_has_closed_the_client() {
     let Some(root) = &prepare() else { return };
     let test = format!("test -w echo --node-count 1 --time-limit 1 --seed 1 {BIN}");
     assert_gap(root, &format!("{test} two-inits"), "late response: n0 responded at ");
-    assert!(stdout(root, &format!("{test} twice 13"), "--strict", 2).contains("after its indefinite error"));
+    assert!(
+        stdout(root, &format!("{test} twice 13"), "--strict", 2).contains("after its indeterminate error")
+    );
     stdout(root, &format!("{test} twice 11"), "--strict", 0);
 }
 
@@ -171,8 +173,9 @@ fn a_limit_keeps_an_earlier_anomaly() {
         assert!(output.contains("without end"), "{output}");
         output
     };
-    assert!(run(1, 1).contains("not linearizable"));
     run(0, 2);
+    assert!(run(1, 1).contains("not linearizable"));
+    assert_eq!(latest(root, "plan.json")[0]["origin"]["extent"], "shortened");
 }
 
 #[test]

@@ -43,7 +43,7 @@ for line in sys.stdin:
 
 const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
 const BIN: &str = "--sim --bin ./node.py --";
-const GAP: &str = "never handled: add at n1; each request outside faults";
+const GAP: &str = "never handled: add at n1; the requests";
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
@@ -83,6 +83,28 @@ fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
     let pause = ["pause n1 at 0.9s for 0.5s"];
     run(&pause, "none", 0);
     assert!(run(&pause, "10", 2).contains(GAP));
+}
+
+#[test]
+fn a_commit_counts_although_its_poll_succeeds() {
+    let root = &numbered_folder();
+    let exercises = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exercises");
+    let node = format!(
+        "
+import runpy, sys
+sys.path.insert(0, '{exercises}')
+sys.dont_write_bytecode = True
+from base import node
+receive = node.receive
+def ignore_commits(handlers, message):
+    if (node.id, message['body']['type']) != ('n1', 'commit_offsets'): receive(handlers, message)
+node.receive = ignore_commits
+runpy.run_module('kafka')
+"
+    );
+    let Some(()) = python(&root.join("node.py"), &node) else { return };
+    let test = format!("test -w kafka --node-count 2 --rate 50 --time-limit 2 --seed 1 {BIN} correct lin-kv");
+    assert!(stdout(root, &test, "--strict", 2).contains("never handled: commit_offsets at n1;"));
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn fewer_seeds_than_a_plan_needs_are_a_gap_that_names_a_command() {
     let Some(root) = with_node("few") else { return };
     for (flags, ran) in [("--sim --seed 7", 1), ("--sim --test-count 3", 3), ("--no-sim", 1)] {
         let output = run_in(&root, &format!("test --plan a.json --strict {flags} --bin ./node.py -- 0 0"), 2);
-        assert!(output.contains(&format!("the failure needs 4 seeds, and only {ran} ran")), "{output}");
+        assert!(output.contains(&format!("only {ran} of 4 seeds ran")), "{output}");
         assert!(run_in(&root, command_of_gap(&output), 0).contains("passed 4 seeds"), "{output}");
     }
     run_in(&root, &format!("test --plan a.json --strict --test-count 4 {BIN} 0 0"), 0);
@@ -140,7 +140,7 @@ fn one_test_of_a_task_is_a_gap_that_names_the_task() {
     run_in(&root, &format!("test --task 1 {BIN} 256 0"), 1);
     for command in ["test", "explore"] {
         let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);
-        assert!(output.contains("the failure needs 3 seeds, and only 1 ran"), "{output}");
+        assert!(output.contains("only 1 of 3 seeds ran"), "{output}");
         assert!(command_of_gap(&output).contains("--task 1"), "{output}");
         run_in(&root, command_of_gap(&output), 0);
     }
@@ -148,7 +148,7 @@ fn one_test_of_a_task_is_a_gap_that_names_the_task() {
 
 /// Returns the arguments of the command that a gap names.
 fn command_of_gap(output: &str) -> &str {
-    let (_, command) = output.split_once("run them with: ").unwrap();
+    let (_, command) = output.split_once("run them all with: ").unwrap();
     command.lines().next().unwrap().split_once(' ').unwrap().1
 }
 

@@ -135,6 +135,7 @@ impl<'a> Measurement<'a> {
         if idle.is_empty() {
             return Some(plan);
         }
+        plan.settings.faults.retain(|fault| !idle.contains(fault));
         plan.settings.planned_faults.retain(|fault| !idle.contains(&fault.action.fault()));
         let run = self.runner.run_while(plan.clone(), &|| !self.runner.is_stopped())?;
         (signature(&run.results).as_ref() == Some(&self.failure.signature)).then_some(plan)

@@ -1,5 +1,6 @@
 //! The clients of a test: their requests, timeouts and operations, and the phases of the test.
 
+mod by_type;
 mod ending;
 mod joining;
 mod last_write;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
+pub(crate) use self::by_type::{EndedRequest, RequestEnd, RequestsByType};
 pub(crate) use self::operations::Operations;
 use self::pauses::Pauses;
 pub(crate) use self::probes::{Probes, Progress, is_served};
@@ -66,6 +68,8 @@ pub(crate) struct Clients {
     joining: BTreeMap<usize, usize>,
     pub(crate) operations: Operations,
     pub(crate) unexpected: Unexpected,
+    /// The requests other than probes.
+    pub(crate) by_type: RequestsByType,
     /// For each kind of operation, the earliest start of one that got an error such as a timeout of its node.
     pub(crate) refused: BTreeMap<&'static str, Instant>,
     pub(crate) probes: Probes,
@@ -205,6 +209,7 @@ impl Clients {
             program: workload.properties().program,
             joining: BTreeMap::new(),
             unexpected: Unexpected::default(),
+            by_type: RequestsByType::default(),
             refused: BTreeMap::new(),
             probes: Probes::new(settings.node_numbers().end),
             progress: Progress::default(),

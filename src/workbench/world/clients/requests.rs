@@ -1,8 +1,12 @@
 //! Requests of clients, their responses and their timeouts.
 
-use super::{ClientEvent, Clients, Closing, Cluster, PendingRequest, Role, SetupRequest, ToClosed, Worker};
+use super::{
+    ClientEvent, Clients, Closing, Cluster, EndedRequest, PendingRequest, RequestEnd, Role, SetupRequest,
+    ToClosed, Worker,
+};
 use crate::time::{Duration, Instant};
 use crate::workbench::cluster::{ProtocolError, ProtocolErrorKind, Response, ResponsePart};
+use crate::workbench::history::interval::Interval;
 use crate::workbench::history::{ErrorKind, Outcome};
 use crate::workbench::workload::{CallFailure, MalformedReply, Rpc, Step};
 
@@ -130,13 +134,22 @@ impl Clients {
         }
     }
 
-    /// Notes that Maelstrom would close the client of a worker after this request, unless its workload keeps it.
-    fn close_in_maelstrom(&mut self, worker: usize, request: &PendingRequest, cause: Closing) {
+    /// Counts the end of a worker's request, and notes if Maelstrom would then close the client.
+    fn note_end(&mut self, worker: usize, request: &PendingRequest, end: RequestEnd, now: Instant) {
         let invocation = &self.operations.history[request.invocation];
-        // Maelstrom sends no probes.
-        if !invocation.is_probe
-            && !self.workload.properties().keeps_client_after.contains(&invocation.operation.f)
-        {
+        // The test has chosen the probes, and not the workload or the plan. Maelstrom sends none.
+        if invocation.is_probe {
+            return;
+        }
+        let interval = Interval { invoked: invocation.interval.invoked, completed: now };
+        self.by_type.add(EndedRequest { node: invocation.node, kind: request.rpc.request, interval, end });
+
+        let cause = match end {
+            RequestEnd::Timeout => Closing::Timeout,
+            RequestEnd::Error(code) if !code.is_definite() => Closing::IndeterminateError,
+            RequestEnd::Error(_) | RequestEnd::Success => return,
+        };
+        if !self.workload.properties().keeps_client_after.contains(&invocation.operation.f) {
             self.unexpected.close(self.workers[worker].client_number, cause, request.msg_id);
         }
     }
@@ -151,11 +164,8 @@ impl Clients {
     ) -> Result<(), ProtocolError> {
         cluster.cancel(request.timeout);
         match self.pass_to_client(worker, request, response) {
-            Ok(step) => {
-                let error = self.operations.history[request.invocation].error;
-                if matches!(error, Some(ErrorKind::Code(code)) if !code.is_definite()) {
-                    self.close_in_maelstrom(worker, request, Closing::IndefiniteError);
-                }
+            Ok((step, end)) => {
+                self.note_end(worker, request, end, cluster.now);
                 self.take_step(cluster, worker, request.invocation, step);
                 Ok(())
             }
@@ -172,13 +182,13 @@ impl Clients {
         }
     }
 
-    /// Checks a response and passes it to the worker's client. Returns the client's next step.
+    /// Checks a response and passes it to the worker's client. Returns the client's next step, and the kind of response.
     fn pass_to_client(
         &mut self,
         worker: usize,
         request: &PendingRequest,
         response: &Response<'_>,
-    ) -> Result<Step, ProtocolError> {
+    ) -> Result<(Step, RequestEnd), ProtocolError> {
         let rpc = request.rpc;
         if let Err(error) = &response.header
             && response.body.kind != "error"
@@ -191,16 +201,17 @@ impl Clients {
         match rpc.read(response.body) {
             Ok(Ok(reply)) => client
                 .reply(&invocation.operation, reply, &mut self.request_body)
+                .map(|step| (step, RequestEnd::Success))
                 .map_err(|MalformedReply(problem)| wrong_response(rpc, ResponsePart::Value, &problem)),
             Ok(Err(error)) => {
-                let kind = ErrorKind::Code(error.code);
+                let code = error.code;
                 let step =
                     client.failed(&invocation.operation, &CallFailure::Error(error), &mut self.request_body);
                 // After an error, a client can also send another request, or end the operation as `ok`.
                 if matches!(step, Step::Done(Outcome::Fail(_) | Outcome::Info(_))) {
-                    invocation.error = Some(kind);
+                    invocation.error = Some(ErrorKind::Code(code));
                 }
-                Ok(step)
+                Ok((step, RequestEnd::Error(code)))
             }
             Err(MalformedReply(problem)) => Err(wrong_response(rpc, malformed_part(rpc, response), &problem)),
         }
@@ -212,7 +223,7 @@ impl Clients {
         let Some(request) = pending.take() else { return };
         self.probes.note_timeout(node);
         self.unexpected.note_timeout(client_number, request.msg_id);
-        self.close_in_maelstrom(worker, &request, Closing::Timeout);
+        self.note_end(worker, &request, RequestEnd::Timeout, cluster.now);
 
         let operation = self.operations.operation(request.invocation);
         let step =

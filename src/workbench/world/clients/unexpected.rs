@@ -29,7 +29,7 @@ pub(crate) struct Unexpected {
 pub(crate) enum Closing {
     Timeout,
     InitOk,
-    IndefiniteError,
+    IndeterminateError,
 }
 
 /// A message to a client that Maelstrom would have closed.
