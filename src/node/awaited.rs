@@ -27,13 +27,20 @@ enum Stage<W> {
 /// The description of some [`Work`].
 pub(super) trait NewWork: Unpin {
     /// Returns the command that starts the work for a waiter.
-    fn into_command<H>(self, waiter: WaiterKey, shared: &Shared<H>) -> Command<H>;
+    fn into_command<H, C>(self, waiter: WaiterKey, shared: &Shared<H, C>) -> Command<C>;
+}
+
+impl<H: 'static> Handle<H> {
+    /// Waits at least this long. If the future is dropped, its timer is cancelled.
+    pub async fn sleep(&self, delay: impl Into<Duration>) {
+        Awaited::new(self.clone(), delay.into()).await;
+    }
 }
 
 /// A sleep.
 impl NewWork for Duration {
     #[inline(always)]
-    fn into_command<H>(self, waiter: WaiterKey, _: &Shared<H>) -> Command<H> {
+    fn into_command<H, C>(self, waiter: WaiterKey, _: &Shared<H, C>) -> Command<C> {
         Command::StartTimer(waiter, self)
     }
 }
@@ -78,7 +85,7 @@ impl<H, W> Drop for Awaited<H, W> {
 
 /// Adds a waiter, and queues the command that starts its work.
 #[inline(always)]
-fn start<H>(shared: &Shared<H>, work: impl NewWork, waker: &Waker) -> WaiterKey {
+fn start<H, C>(shared: &Shared<H, C>, work: impl NewWork, waker: &Waker) -> WaiterKey {
     let waiter = shared.waiters.borrow_mut().insert(shared.wake_up(waker));
     shared.push(work.into_command(waiter, shared));
     waiter

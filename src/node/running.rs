@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 use std::{fmt, mem};
 
 use super::config::Config;
-use super::context::Continuations;
+use super::context::{Closure, Continuations};
 use super::tasks::Tasks;
 
 /// A handler, and the code that runs with it in later turns.
@@ -44,7 +44,11 @@ impl<H> HandlerBox<H> {
 
     /// Runs code of the tasks, which can use [`Handle::state`](super::Handle::state). Returns whether it has done so.
     #[inline(always)]
-    pub(super) fn lend(&mut self, tasks: &mut Tasks<H>, run: impl FnOnce(&mut Tasks<H>)) -> bool {
+    pub(super) fn lend(
+        &mut self,
+        tasks: &mut Tasks<H, Closure<H>>,
+        run: impl FnOnce(&mut Tasks<H, Closure<H>>),
+    ) -> bool {
         let mut loan = Loan { owner: self, tasks };
         loan.swap();
         run(loan.tasks);
@@ -55,7 +59,7 @@ impl<H> HandlerBox<H> {
 /// Returns the handler to its owner when it is dropped, also in a panic.
 struct Loan<'a, H> {
     owner: &'a mut HandlerBox<H>,
-    tasks: &'a mut Tasks<H>,
+    tasks: &'a mut Tasks<H, Closure<H>>,
 }
 
 impl<H> Loan<'_, H> {

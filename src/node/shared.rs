@@ -9,8 +9,6 @@ use std::thread;
 
 use super::cancellation::Cancellation;
 use super::cluster::Cluster;
-use super::context::Context;
-use super::handle::Handle;
 use super::tally::Tally;
 use super::task_memory::{BoxedFuture, TaskMemory, TaskOutput};
 use super::view::View;
@@ -18,10 +16,10 @@ use super::waiters::{UnsentCall, WaiterKey, Waiters, WakeUp};
 use crate::time::Duration;
 use crate::wire::error::RpcError;
 
-/// The state that a node shares with its [handles](super::Handle).
-pub(super) struct Shared<H> {
+/// The state that a node shares with its [handles](super::Handle). `C` is the type of a queued closure.
+pub(super) struct Shared<H, C> {
     /// Commands of tasks, the oldest first.
-    pub(super) commands: RefCell<VecDeque<Command<H>>>,
+    pub(super) commands: RefCell<VecDeque<Command<C>>>,
     pub(super) waiters: RefCell<Waiters>,
     /// The handler, while tasks are polled or dropped: see [`HandlerBox`](super::running::HandlerBox).
     pub(super) handler: RefCell<Option<Box<H>>>,
@@ -40,8 +38,8 @@ pub(super) struct Shared<H> {
 }
 
 /// A step of a task that needs the node. Commands run in the order in which they were queued.
-pub(super) enum Command<H> {
-    Run(Closure<H>),
+pub(super) enum Command<C> {
+    Run(C),
     SendCall(WaiterKey, Box<UnsentCall>),
     SendQuorum(WaiterKey, Box<Tally>),
     StartTimer(WaiterKey, Duration),
@@ -50,9 +48,7 @@ pub(super) enum Command<H> {
     Spawn(BoxedFuture),
 }
 
-pub(super) type Closure<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>)>;
-
-impl<H> Shared<H> {
+impl<H, C> Shared<H, C> {
     pub(super) fn new(tasks_max: usize) -> Self {
         Self {
             commands: RefCell::default(),
@@ -69,7 +65,7 @@ impl<H> Shared<H> {
     }
 
     #[inline(always)]
-    pub(super) fn push(&self, command: Command<H>) {
+    pub(super) fn push(&self, command: Command<C>) {
         self.commands.borrow_mut().push_back(command);
     }
 
@@ -99,9 +95,9 @@ impl<H> Shared<H> {
         if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(too_many_tasks(self.tasks_max)) }
     }
 
-    /// Counts a new task, and returns the future that `start` creates for it.
+    /// Counts a new task, and returns the future that `start` creates from its handle.
     #[inline(always)]
-    pub(super) fn new_task<F>(self: &Rc<Self>, start: impl FnOnce(Handle<H>) -> F) -> BoxedFuture
+    pub(super) fn new_task<N, F>(&self, node: N, start: impl FnOnce(N) -> F) -> BoxedFuture
     where
         F: Future<Output: TaskOutput> + 'static,
     {
@@ -109,7 +105,6 @@ impl<H> Shared<H> {
         // step that can panic lies between the creation of the future and its move. The assertion shows it that `set` runs
         // no destructor.
         let mut boxed = self.memory.borrow_mut().empty_box();
-        let node = Handle { shared: Rc::clone(self) };
         assert!(boxed.is_none());
         boxed.set(Some(start(node)));
 

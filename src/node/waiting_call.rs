@@ -105,7 +105,7 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
 
 impl NewWork for Box<UnsentCall> {
     #[inline(always)]
-    fn into_command<H>(mut self, waiter: WaiterKey, shared: &Shared<H>) -> Command<H> {
+    fn into_command<H, C>(mut self, waiter: WaiterKey, shared: &Shared<H, C>) -> Command<C> {
         self.cancellation.clone_from(&shared.current.borrow());
         Command::SendCall(waiter, self)
     }
