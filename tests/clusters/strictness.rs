@@ -40,7 +40,13 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
     ),
     ("`msgs` or `offsets`", &["any_committed_offset_is_accepted_for_a_key_without_a_commit"]),
     ("A message to a client", &["malformed_response_is_a_protocol_error"]),
-    ("A response arrives after", &["a_late_response_is_a_gap_where_maelstrom_has_closed_the_client"]),
+    (
+        "A response arrives after",
+        &[
+            "a_late_response_is_a_gap_where_maelstrom_has_closed_the_client",
+            "a_second_response_is_a_gap_where_maelstrom_has_closed_the_client",
+        ],
+    ),
     ("A race detector", &["a_test_that_ends_early_counts_no_lost_value"]),
     (
         "A node exits",
@@ -83,13 +89,18 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
             "node_can_use_a_service_before_its_response_to_init",
         ],
     ),
+    ("Start of the nodes", &["the_nodes_of_3e_start_at_different_times_also_in_its_plan"]),
     ("Requests with `--latency`", &["latencies_follow_their_distribution"]),
     ("Under `read-atomic`", &["a_later_append_hides_no_fractured_read"]),
     ("Timeout of a client", &["clients_time_out_after_ten_times_the_mean_latency"]),
     ("Recovery before", &["nodes_recover_longer_with_slow_messages"]),
     (
         "First fault",
-        &["default_test_has_a_complete_fault", "with_an_odd_seed_a_partition_begins_with_the_first_request"],
+        &[
+            "default_test_has_a_complete_fault",
+            "with_an_odd_seed_a_partition_begins_with_the_first_request",
+            "the_last_test_of_a_task_has_a_partition_until_near_its_time_limit",
+        ],
     ),
     ("Partitions in one direction", &["partitions_have_the_shapes_of_maelstrom_by_default"]),
     ("`lin-kv` with fewer clients", &["registers_are_tested_with_any_number_of_clients"]),

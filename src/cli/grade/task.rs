@@ -163,7 +163,7 @@ impl Attempt<'_> {
                 handling.add(mem::take(&mut test.handling));
             }
         }
-        graded.gaps.set_unhandled(&handling);
+        handling.update(&mut graded.gaps);
         Ok(CaseOutcome::Passed)
     }
 

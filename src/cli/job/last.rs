@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags, values_of};
+use super::further_tests::WholeTask;
 use super::plans::read_plan;
 use super::recorded::{self, RecordedTest};
-use super::search::flags_of_nodes;
 use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
@@ -19,28 +19,6 @@ use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::origin::Extent;
-
-/// All tests of a task in virtual time.
-pub(super) struct WholeTask {
-    pub(super) tests: u64,
-    /// The shell command that runs them.
-    pub(super) command: String,
-}
-
-impl WholeTask {
-    /// Returns the task of a failed test with the `recorded` flags. `nodes` select the program.
-    pub(super) fn of(recorded: &Flags, nodes: &Flags, line: &CommandLine<'_>) -> io::Result<Option<Self>> {
-        let flags = recorded.only(&["--task"]);
-        let Some(task) = task::of(&flags)? else { return Ok(None) };
-        let flags = flags
-            .chain(&task::changes(&task, &recorded.without(&["--plan"]), line)?)
-            .with_switch("--sim", true);
-        Ok(Some(Self {
-            tests: task::test_count(&task, true),
-            command: line.command("test", &flags.chain(nodes)),
-        }))
-    }
-}
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
@@ -87,7 +65,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         exercise.omissions = given.only(&["--seed"]);
     }
     if was_virtual {
-        job.whole_task = WholeTask::of(&recorded.chain(&task), &flags_of_nodes(&job.program, line), line)?;
+        job.whole_task = WholeTask::of(&recorded.chain(&task), &job.program, line)?;
     }
     recorded::check(None, Some(&earlier), &job.program, line)?;
     job.check()?;

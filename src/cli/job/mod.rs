@@ -5,6 +5,7 @@ pub(super) mod faults;
 #[cfg(test)]
 mod flag_lists;
 pub(super) mod flags;
+pub(super) mod further_tests;
 mod last;
 mod nodes;
 pub(super) mod options;

@@ -1,14 +1,13 @@
 //! The job of a search: the settings that are fixed, and the settings that each seed draws.
 
-use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
 use super::faults::check_driver;
-use super::flags::{Flags, NODE_ARGS, POSITIONAL};
-use super::last::WholeTask;
-use super::nodes::{check_fault_nodes, is_own_node};
+use super::flags::Flags;
+use super::further_tests::{WholeTask, command_for};
+use super::nodes::check_fault_nodes;
 use super::options::{Concurrency, NO_PROJECT};
 use super::program::Program;
 use super::recorded::RecordedTest;
@@ -28,8 +27,8 @@ use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::grade::Task;
 use crate::workbench::traced;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::workload::properties;
 use crate::workbench::workload::properties::Form;
-use crate::workbench::workload::{is_program, properties};
 use crate::workbench::world::plan::Plan;
 
 /// The flags of a task that a search keeps. Seeds draw the others.
@@ -226,7 +225,7 @@ impl Search {
     ) -> io::Result<Option<Gap>> {
         let (Some(last), Some(report)) = (&self.last, &self.args.job.plan) else { return Ok(None) };
         if last.was_virtual()
-            && let Some(task) = WholeTask::of(&last.flags(line)?, &flags_of_nodes(program, line), line)?
+            && let Some(task) = WholeTask::of(&last.flags(line)?, program, line)?
         {
             return Ok(Gap::of_seeds(1, task.tests, || task.command));
         }
@@ -303,33 +302,6 @@ pub(in crate::cli) fn note_failed_task(plan: &Plan, name: &str) {
             task.reason
         ));
     }
-}
-
-/// Returns the command that runs a plan with the nodes of a search.
-pub(in crate::cli) fn command_for(
-    plan: &Path,
-    is_virtual: bool,
-    program: &Program<'_>,
-    line: &CommandLine<'_>,
-) -> String {
-    let test = Flags::default().with("--plan", plan).with_switch("--sim", is_virtual);
-    line.command("test", &test.chain(&flags_of_nodes(program, line)))
-}
-
-/// Returns the flags of `messenger test` for the same nodes, workload program and store as this command has.
-pub(super) fn flags_of_nodes(program: &Program<'_>, line: &CommandLine<'_>) -> Flags {
-    let mut nodes = line
-        .flags
-        .filter(|flag| is_own_node(flag) || ["--bin", POSITIONAL, NODE_ARGS].contains(&&*flag.name));
-    for flag in nodes.iter_mut() {
-        match &*flag.name {
-            POSITIONAL => NODE_ARGS.clone_into(&mut flag.name),
-            "--bin" => flag.value = program.bin.as_ref().map(|path| OsStr::new(path).to_owned()),
-            _ => {}
-        }
-    }
-    let kept: &[&str] = if is_program(program.workload) { &["-w", "--store"] } else { &["--store"] };
-    line.flags.only(kept).chain(&nodes)
 }
 
 /// Decides whether tests of a program run in virtual time.

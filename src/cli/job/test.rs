@@ -6,7 +6,7 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
-use super::last::WholeTask;
+use super::further_tests::WholeTask;
 use super::options::describes_test;
 use super::plans;
 use super::program::Program;
@@ -151,7 +151,11 @@ impl<'a> Job<'a> {
         Gap::of_seeds(self.count, self.plan.needed_seeds(), || {
             line.command(
                 "test",
-                &self.flags.without(&OF_ONE_RUN).without(&["--seed", "--sim"]).with_switch("--sim", true),
+                &self
+                    .flags
+                    .without(&OF_ONE_RUN)
+                    .without(&["--seed", "--sim", "--no-sim"])
+                    .with_switch("--sim", true),
             )
         })
     }

@@ -317,7 +317,7 @@ impl<'a> Runner<'a> {
         }
 
         let handling = mem::take(handling);
-        outcome.gaps.set_unhandled(&handling);
+        handling.update(&mut outcome.gaps);
         if self.args.graded.is_some() {
             outcome.handling = handling;
         }

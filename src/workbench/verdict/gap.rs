@@ -5,7 +5,6 @@ use std::{fmt, mem};
 use serde::{Deserialize, Serialize};
 
 use super::evidence::NEVER_OBSERVED;
-use super::handling::Handling;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
@@ -330,12 +329,6 @@ impl Gaps {
         self.retain(|gap| gap.needs_one_test() || test.contains(gap));
         let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
         self.extend(added.map(|gap| gap.in_seed(seed, None)));
-    }
-
-    /// Replaces the gaps about types that nodes have never handled. `handling` covers all tests so far.
-    pub(crate) fn set_unhandled(&mut self, handling: &Handling) {
-        self.retain(|gap| !matches!(gap, Gap::Unhandled(_)));
-        self.extend(handling.gaps());
     }
 
     /// Returns the gaps that follow the tests of a task.

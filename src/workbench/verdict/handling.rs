@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::gap::Gap;
+use super::gap::{Gap, Gaps};
 use super::{affects, logged, recovery_time};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
@@ -58,8 +58,14 @@ impl Handling {
         self.handled.is_empty() && self.failed.is_empty()
     }
 
+    /// Replaces the gaps about types that nodes have never handled. This has to cover all tests so far.
+    pub(crate) fn update(&self, gaps: &mut Gaps) {
+        gaps.retain(|gap| !matches!(gap, Gap::Unhandled(_)));
+        gaps.extend(self.gaps());
+    }
+
     /// Returns a gap for each type that a node has never handled.
-    pub(crate) fn gaps(&self) -> Vec<Gap> {
+    fn gaps(&self) -> Vec<Gap> {
         let mut by_kind = BTreeMap::<&str, (BTreeSet<usize>, BTreeSet<Option<i64>>)>::new();
         for (kind, node, code) in &self.failed {
             let (nodes, codes) = by_kind.entry(kind).or_default();

@@ -128,8 +128,8 @@ def on_late(request):
 
 
 def on_twice(request):
-    """The first request gets the error of the second argument, and then a success."""
-    if me.setdefault("first", request) is request:
+    """The first read gets the error of the second argument, and then a success."""
+    if request["body"]["type"] == "read" and me.setdefault("first", request) is request:
         reply(dict(request), type="error", code=int(sys.argv[2]))
     reply(request)
 

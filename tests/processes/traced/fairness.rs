@@ -150,7 +150,7 @@ fn a_late_response_is_a_gap_where_maelstrom_has_closed_the_client() {
 #[test]
 fn a_second_response_is_a_gap_where_maelstrom_has_closed_the_client() {
     let Some(root) = &prepare() else { return };
-    let test = format!("test -w echo --node-count 1 --time-limit 1 --seed 1 {BIN}");
+    let test = format!("test -w g-set --node-count 1 --time-limit 2 --seed 1 {BIN}");
     assert_gap(root, &format!("{test} two-inits"), "late response: n0 responded at ");
     assert!(
         stdout(root, &format!("{test} twice 13"), "--strict", 2).contains("after its indeterminate error")
@@ -166,6 +166,7 @@ fn a_limit_keeps_an_earlier_anomaly() {
             {"at": "10ms", "worker": 0, "f": "write", "value": [0, 1]},
             {"at": "100ms", "worker": reader, "f": "read", "value": [0, null]},
             {"at": "1s", "worker": 0, "f": "write", "value": [0, 2]},
+            {"at": "1.5s", "worker": 1, "f": "write", "value": [0, 3]},
         ]);
         let plan = json!({"workload": "lin-kv", "nodes": 2, "workers": 2, "time_limit": "2s", "operations": operations});
         fs::write(root.join("a.json"), plan.to_string()).unwrap();

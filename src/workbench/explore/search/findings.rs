@@ -153,7 +153,7 @@ impl Findings {
     /// Adds the requests of a seed or a shard. Each type that a node has handled in no seed is a gap.
     pub(super) fn add_handling(&mut self, handling: Handling) {
         self.handling.add(handling);
-        self.gaps.set_unhandled(&self.handling);
+        self.handling.update(&mut self.gaps);
     }
 
     /// Adds a saved plan that has failed, as a failed seed.
