@@ -224,7 +224,14 @@ impl Attempt<'_> {
         let command = graded.command.insert(self.shell_command(&graded.task.name, seed, &flags));
         let as_flag =
             |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
-        let flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
+        let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
+        let whole_task = || self.grader.line.command("grade", &self.grader.flags(&graded.task.name));
+        // `test --task` can run all tests of an exercise.
+        if !flags.has("--task")
+            && let Some(gap) = Gap::of_seeds(1, test.seeds.len() as u64, whole_task)
+        {
+            flags = flags.with("--gap-of-last", gap.to_string());
+        }
         graded.test = None;
 
         self.submission.store.note_change();

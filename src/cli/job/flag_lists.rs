@@ -41,6 +41,7 @@ const ROWS: &[(&str, &[List])] = &[
     ("--fault", &[Key, NotOfNodes]),
     ("--first-seed", &[Key]),
     ("--for", &[Key, OneShard]),
+    ("--gap-of-last", &[OneRun]),
     ("--graded", &[OneRun]),
     ("--graded-gap", &[OneRun]),
     ("--hosts", &[Key, KeyOfGrade]),

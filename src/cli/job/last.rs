@@ -67,6 +67,10 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     if was_virtual {
         job.whole_task = WholeTask::of(&recorded.chain(&task), &job.program, line)?;
     }
+    if let Some(gap) = &earlier.outcome.gap_of_last {
+        line.add_gap_of_pass(gap.clone());
+        job.gap_of_last = Some(gap.clone());
+    }
     recorded::check(None, Some(&earlier), &job.program, line)?;
     job.check()?;
     // The whole test has no plan that would carry this.

@@ -229,7 +229,8 @@ impl Search {
         {
             return Ok(Gap::of_seeds(1, task.tests, || task.command));
         }
-        Ok(Gap::of_seeds(1, plan.needed_seeds(), || command_for(report, true, program, line)))
+        let of_plan = || Gap::of_seeds(1, plan.needed_seeds(), || command_for(report, true, program, line));
+        Ok(last.outcome.gap_of_last.clone().or_else(of_plan))
     }
 
     fn fixed(&self, driver: Driver) -> io::Result<Plan> {

@@ -25,7 +25,7 @@ use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// The flags of `test` that only select its output, or further tests. A printed command has none of them.
-pub(super) const OF_ONE_RUN: [&str; 10] = [
+pub(super) const OF_ONE_RUN: [&str; 11] = [
     "--test-count",
     "--json",
     "--json-diagnostic",
@@ -36,6 +36,7 @@ pub(super) const OF_ONE_RUN: [&str; 10] = [
     "--store-limit",
     "--graded",
     "--graded-gap",
+    "--gap-of-last",
 ];
 
 /// Tests that differ only in their seeds.
@@ -52,6 +53,8 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) saved: Option<Box<Self>>,
     /// With `--last`: the task of which the job repeats one test.
     pub(super) whole_task: Option<WholeTask>,
+    /// See [`TestArgs::gap_of_last`]. A repetition keeps it.
+    pub(in crate::cli) gap_of_last: Option<Gap>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
 }
@@ -112,7 +115,8 @@ impl<'a> Job<'a> {
         if is_exercise && program.driver() == Driver::Traced {
             overlap_handlers(&mut plan, &program);
         }
-        Ok(Self { program, plan, count, task, earlier, saved: None, whole_task: None, flags })
+        let gap_of_last = args.gap_of_last.clone().map(Gap::from);
+        Ok(Self { program, plan, count, task, earlier, saved: None, whole_task: None, gap_of_last, flags })
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.

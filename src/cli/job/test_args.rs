@@ -56,6 +56,9 @@ pub(in crate::cli) struct TestArgs {
     /// A gap of that grade, for the report
     #[arg(long, hide = true, requires = "graded")]
     pub(in crate::cli) graded_gap: Vec<String>,
+    /// The gap of `--last` after this test, if its task has other tests that only `grade` can run
+    #[arg(long, hide = true, requires = "graded")]
+    pub(in crate::cli) gap_of_last: Option<String>,
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
 }

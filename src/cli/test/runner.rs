@@ -263,6 +263,7 @@ impl<'a> Runner<'a> {
         if let Some(exercise) = job.task.as_ref().filter(|_| outcome.verdict == Status::Valid) {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
+        outcome.gap_of_last = job.gap_of_last.clone().filter(|_| !outcome.is_passed());
         if outcome.is_passed() {
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(replay.and_then(Replay::gap));

@@ -18,7 +18,7 @@ use crate::workbench::events::files::{self, Fault, VERSION};
 use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::{millis, with_path};
 use crate::workbench::verdict::effects::{self, KindEffect};
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Lines;
 use crate::workbench::world::Failure;
@@ -91,6 +91,9 @@ pub(crate) struct Outcome {
     /// The reasons why a passed test shows little.
     #[serde(skip_serializing_if = "Gaps::is_empty")]
     pub(crate) gaps: Gaps,
+    /// The gap of `--last` after this failure, if its task has other tests that only `grade` can run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) gap_of_last: Option<Gap>,
     /// For a grade, which adds up the tests of a task.
     #[serde(skip_serializing_if = "Handling::is_empty")]
     pub(crate) handling: Handling,

@@ -23,6 +23,9 @@ const WRONG_REFUSAL: &str = "wrong refusal: ";
 const LATE_RESPONSE: &str = "late response: ";
 const NEVER_HANDLED: &str = "never handled: ";
 
+/// The words that identify [`Gap::FewSeeds`] in a file.
+const SEEDS_RAN: &str = " seeds ran; run them all with: ";
+
 /// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(from = "String", into = "String")]
@@ -206,7 +209,8 @@ impl Gap {
 
     /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
     pub(crate) const fn is_of_program(&self) -> bool {
-        matches!(self.place(), Place::Test | Place::Submission) || matches!(self, Self::Unhandled(_))
+        matches!(self.place(), Place::Test | Place::Submission)
+            || matches!(self, Self::Unhandled(_) | Self::FewSeeds { .. })
     }
 }
 
@@ -234,7 +238,7 @@ impl fmt::Display for Gap {
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
             Self::FewSeeds { ran, needed, command } => {
-                write!(f, "only {ran} of {needed} seeds ran; run them all with: {command}")
+                write!(f, "only {ran} of {needed}{SEEDS_RAN}{command}")
             }
             Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
             Self::IdleFault { fault, is_from_search } => {
@@ -260,8 +264,15 @@ impl From<String> for Gap {
             .or_else(|| after(LATE_RESPONSE).map(Self::LateResponse))
             .or_else(|| after(NEVER_OBSERVED).map(Self::Unobserved))
             .or_else(|| after(NEVER_HANDLED).map(Self::Unhandled))
+            .or_else(|| parse_few_seeds(&sentence))
             .unwrap_or(Self::Recorded(sentence))
     }
+}
+
+fn parse_few_seeds(sentence: &str) -> Option<Gap> {
+    let (counts, command) = sentence.strip_prefix("only ")?.split_once(SEEDS_RAN)?;
+    let (ran, needed) = counts.split_once(" of ")?;
+    Gap::of_seeds(ran.parse().ok()?, needed.parse().ok()?, || command.to_owned())
 }
 
 impl From<Gap> for String {
