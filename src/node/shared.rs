@@ -102,7 +102,7 @@ impl<H, C> Shared<H, C> {
         F: Future<Output: TaskOutput> + 'static,
     {
         // A future can be large, and little of it is set at first. The compiler writes only that part into the box, if no
-        // step that can panic lies between the creation of the future and its move. The assertion shows it that `set` runs
+        // step that can panic lies between the creation of the future and its move. The assertion proves that `set` runs
         // no destructor.
         let mut boxed = self.memory.borrow_mut().empty_box();
         assert!(boxed.is_none());

@@ -58,7 +58,7 @@ impl Handling {
         self.handled.is_empty() && self.failed.is_empty()
     }
 
-    /// Replaces the gaps about types that nodes have never handled. This has to cover all tests so far.
+    /// Replaces the gaps about types that nodes have never handled. `self` has to cover all tests so far.
     pub(crate) fn update(&self, gaps: &mut Gaps) {
         gaps.retain(|gap| !matches!(gap, Gap::Unhandled(_)));
         gaps.extend(self.gaps());
