@@ -225,10 +225,11 @@ impl Attempt<'_> {
         let as_flag =
             |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
         let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
-        let whole_task = || self.grader.line.command("grade", &self.grader.flags(&graded.task.name));
+        let all_seeds = self.grader.flags(&graded.task.name).without(&["--seed", "--seeds"]);
+        let whole_task = || self.grader.line.command("grade", &all_seeds);
         // `test --task` can run all tests of an exercise.
         if !flags.has("--task")
-            && let Some(gap) = Gap::of_seeds(1, test.seeds.len() as u64, whole_task)
+            && let Some(gap) = Gap::of_seeds(1, test.whole_count, whole_task)
         {
             flags = flags.with("--gap-of-last", gap.to_string());
         }

@@ -28,6 +28,8 @@ pub(super) struct Test {
     pub(super) flags: Flags,
     pub(super) workload: &'static dyn Workload,
     pub(super) seeds: Vec<u64>,
+    /// Number of tests that the suite gives the task. `--seeds` does not change it.
+    pub(super) whole_count: u64,
     /// Whether the only test runs the seeds that its plan needs.
     pub(super) has_seeds_of_plan: bool,
     /// The gaps that the settings and the seeds show.
@@ -96,6 +98,7 @@ impl Test {
             flags,
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
+            whole_count: default,
             has_seeds_of_plan,
             gaps,
             slips,

@@ -8,33 +8,24 @@ use super::command_line::CommandLine;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
 use super::nodes::is_own_node;
 use super::program::Program;
+use super::recorded::RecordedTest;
 use super::task;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload::is_program;
 
-/// All tests of a task in virtual time.
-pub(super) struct WholeTask {
-    pub(super) tests: u64,
-    /// The shell command that runs them.
-    pub(super) command: String,
-}
-
-impl WholeTask {
-    /// Returns the task of a failed test with the `recorded` flags.
-    pub(super) fn of(
-        recorded: &Flags,
-        program: &Program<'_>,
-        line: &CommandLine<'_>,
-    ) -> io::Result<Option<Self>> {
-        let flags = recorded.only(&["--task"]);
-        let Some(task) = task::of(&flags)? else { return Ok(None) };
-        let flags = flags
-            .chain(&task::changes(&task, &recorded.without(&["--plan"]), line)?)
-            .with_switch("--sim", true);
-        Ok(Some(Self {
-            tests: task::test_count(&task, true),
-            command: line.command("test", &flags.chain(&flags_of_nodes(program, line))),
-        }))
-    }
+/// Returns the gap of `--last` if its failure is one of several tests of a task. `flags` are those of that test.
+pub(super) fn gap_of_task(
+    failure: &RecordedTest,
+    flags: &Flags,
+    program: &Program<'_>,
+    line: &CommandLine<'_>,
+) -> io::Result<Option<Gap>> {
+    let name = flags.only(&["--task"]);
+    let Some(task) = task::of(&name)? else { return Ok(failure.outcome.gap_of_last.clone()) };
+    let changes = task::changes(&task, &flags.without(&["--plan"]), line)?;
+    let test = name.chain(&changes).with_switch("--sim", true).chain(&flags_of_nodes(program, line));
+    // Other seeds of one test do not have the faults of the task's other tests, so `--test-count` does not count.
+    Ok(Gap::of_seeds(1, task::test_count(&task, failure.was_virtual()), || line.command("test", &test)))
 }
 
 /// Returns the command that runs a plan with the nodes of a search.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags, values_of};
-use super::further_tests::WholeTask;
+use super::further_tests::gap_of_task;
 use super::plans::read_plan;
 use super::recorded::{self, RecordedTest};
 use super::task::{self, TASK_FLAGS};
@@ -64,13 +64,10 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         exercise.omissions = given.only(&["--seed"]);
     }
-    if was_virtual {
-        job.whole_task = WholeTask::of(&recorded.chain(&task), &job.program, line)?;
+    if let Some(gap) = gap_of_task(&earlier, &recorded.chain(&task), &job.program, line)? {
+        line.add_gap_of_pass(gap);
     }
-    if let Some(gap) = &earlier.outcome.gap_of_last {
-        line.add_gap_of_pass(gap.clone());
-        job.gap_of_last = Some(gap.clone());
-    }
+    job.gap_of_last.clone_from(&earlier.outcome.gap_of_last);
     recorded::check(None, Some(&earlier), &job.program, line)?;
     job.check()?;
     // The whole test has no plan that would carry this.

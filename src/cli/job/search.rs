@@ -6,7 +6,7 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::Flags;
-use super::further_tests::{WholeTask, command_for};
+use super::further_tests::{command_for, gap_of_task};
 use super::nodes::check_fault_nodes;
 use super::options::{Concurrency, NO_PROJECT};
 use super::program::Program;
@@ -224,13 +224,8 @@ impl Search {
         line: &CommandLine<'_>,
     ) -> io::Result<Option<Gap>> {
         let (Some(last), Some(report)) = (&self.last, &self.args.job.plan) else { return Ok(None) };
-        if last.was_virtual()
-            && let Some(task) = WholeTask::of(&last.flags(line)?, program, line)?
-        {
-            return Ok(Gap::of_seeds(1, task.tests, || task.command));
-        }
         let of_plan = || Gap::of_seeds(1, plan.needed_seeds(), || command_for(report, true, program, line));
-        Ok(last.outcome.gap_of_last.clone().or_else(of_plan))
+        Ok(gap_of_task(last, &last.flags(line)?, program, line)?.or_else(of_plan))
     }
 
     fn fixed(&self, driver: Driver) -> io::Result<Plan> {

@@ -6,7 +6,6 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
-use super::further_tests::WholeTask;
 use super::options::describes_test;
 use super::plans;
 use super::program::Program;
@@ -51,8 +50,6 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) earlier: Option<RecordedTest>,
     /// With `--last`: the saved plan, whose seeds run if the own seed of the reduced plan passes.
     pub(in crate::cli) saved: Option<Box<Self>>,
-    /// With `--last`: the task of which the job repeats one test.
-    pub(super) whole_task: Option<WholeTask>,
     /// See [`TestArgs::gap_of_last`]. A repetition keeps it.
     pub(in crate::cli) gap_of_last: Option<Gap>,
     /// The flags that resolve to this job.
@@ -116,7 +113,7 @@ impl<'a> Job<'a> {
             overlap_handlers(&mut plan, &program);
         }
         let gap_of_last = args.gap_of_last.clone().map(Gap::from);
-        Ok(Self { program, plan, count, task, earlier, saved: None, whole_task: None, gap_of_last, flags })
+        Ok(Self { program, plan, count, task, earlier, saved: None, gap_of_last, flags })
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
@@ -144,10 +141,6 @@ impl<'a> Job<'a> {
 
     /// Returns the gap of tests that are too few for the failure that they repeat.
     fn gap_of_seeds(&self, line: &CommandLine<'_>) -> Option<Gap> {
-        // Other seeds of one test do not have the faults of the task's other tests.
-        if let Some(WholeTask { tests: tests @ 2.., command }) = &self.whole_task {
-            return Gap::of_seeds(1, *tests, || command.clone());
-        }
         // The suite of a grade can choose the seeds of a plan.
         if self.has_seeds_of_plan() || (self.flags.has("--graded") && self.flags.has("--seed")) {
             return None;

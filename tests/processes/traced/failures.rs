@@ -794,6 +794,7 @@ fn last_counts_a_failed_grade() {
         name = "quick"
         about = ""
         test = "-w echo --node-count 1 --time-limit 1"
+        seeds = 1
         limit = [{what = "latency", value = "/stats/all/latencies_ms/1", max = 50}]
     "#;
     fs::write(root.join("suite.toml"), suite).unwrap();

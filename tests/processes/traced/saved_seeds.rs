@@ -151,13 +151,14 @@ fn one_test_of_another_suite_is_a_gap_that_names_its_grade() {
     let Some(root) = with_node("suite") else { return };
     let suite = "about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\nseeds = 5\ntest = '-w echo --time-limit 1'";
     fs::write(root.join("suite.toml"), suite).unwrap();
-    run_in(&root, &format!("grade suite.toml {BIN} 256 0"), 1);
+    run_in(&root, &format!("grade suite.toml --seed 2 --seeds 1 {BIN} 256 0"), 1);
     // The report of a repetition that fails is the next last failure.
     run_in(&root, &format!("test --last {BIN} 256 0"), 1);
     for command in ["test", "explore"] {
         let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);
         assert!(output.contains("not verified: only 1 of 5 seeds ran"), "{output}");
         assert!(command_of_gap(&output).starts_with("grade suite.toml --task a "), "{output}");
+        assert!(!command_of_gap(&output).contains("--seed"), "{output}");
     }
 }
 
