@@ -24,6 +24,7 @@ use crate::wire::lines::Line;
 pub use crate::workbench::history::address::Address;
 use crate::workbench::history::data::end_object;
 use crate::workbench::text::format::{printable, seconds};
+use crate::workbench::trace::pairing::CallKey;
 use crate::workbench::trace::transfer::{Transfer, mark_unanswered};
 
 /// A message that was sent.
@@ -48,7 +49,7 @@ pub struct Entry {
     pub fault: Option<usize>,
 }
 
-/// The members of a body that make it a request or a response.
+/// The fields of a body that make it a request or a response.
 #[derive(Deserialize, Debug, Default)]
 pub(crate) struct BodyHeader {
     #[serde(default)]
@@ -118,6 +119,11 @@ impl Journal {
     /// The messages that were kept, in the order of their sending.
     pub fn entries(&self) -> &[Entry] {
         &self.entries
+    }
+
+    /// Whether no limit has kept a message out of the journal.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.entries.len() as u64 == self.clients.sent + self.servers.sent
     }
 
     /// Records a sent message and returns its number.
@@ -242,6 +248,36 @@ impl Entry {
     /// Whether all copies of the message were dropped.
     pub fn is_lost(&self) -> bool {
         self.dropped.is_some() && self.received.is_empty()
+    }
+
+    /// The index of the message in the journal.
+    pub(crate) fn index(&self) -> usize {
+        usize::try_from(self.id).expect("the journal has all earlier messages")
+    }
+
+    /// The time at which the message first arrived.
+    pub(crate) fn arrival(&self) -> Option<Instant> {
+        self.received.iter().copied().min()
+    }
+
+    /// Whether the message had arrived at the time `by`.
+    pub(crate) fn has_arrived(&self, by: Instant) -> bool {
+        self.arrival().is_some_and(|arrived| arrived <= by)
+    }
+
+    /// Parses the header. A failed test has all headers in its `CallIndex`.
+    pub(crate) fn parse_header(&self) -> BodyHeader {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    /// The key of the message as a request. `header` is its own.
+    pub(crate) fn request_key(&self, header: &BodyHeader) -> Option<CallKey<Address>> {
+        CallKey::of_request(self.src, self.dest, header.msg_id)
+    }
+
+    /// The key of the message as a response. `header` is its own.
+    pub(crate) fn response_key(&self, header: &BodyHeader) -> Option<CallKey<Address>> {
+        CallKey::of_response(self.src, self.dest, header.in_reply_to)
     }
 
     /// Converts the message for a sequence diagram. `line` is a buffer.

@@ -231,11 +231,10 @@ fn setting_facts(world: &World) -> Vec<(&'static str, String)> {
 
 fn files(world: &World, logs: &[String]) -> Markup {
     let journal = world.journal();
-    let kept = journal.entries().len();
-    let journal_contents = if (kept as u64) < journal.clients.sent + journal.servers.sent {
-        format!("the first {} messages", thousands(kept))
-    } else {
+    let journal_contents = if journal.is_complete() {
         "every message".to_owned()
+    } else {
+        format!("the first {} messages", thousands(journal.entries().len()))
     };
     let files = [
         ("results.json", "these results as JSON"),

@@ -1,8 +1,8 @@
 //! Messages with their known times, and a log that lists them.
 
-use std::collections::HashSet;
 use std::fmt;
 
+use super::pairing::{Envelope, pair};
 use crate::time::Instant;
 use crate::workbench::text::format::{printable, seconds};
 
@@ -37,20 +37,31 @@ impl Transfer {
     pub const fn is_request(&self) -> bool {
         self.msg_id.is_some() && self.in_reply_to.is_none()
     }
-}
 
-/// Marks requests that have no response, and requests whose response was lost.
-pub fn mark_unanswered(transfers: &mut [Transfer]) {
-    let mut responses = HashSet::new();
-    for response in transfers.iter().filter(|transfer| !transfer.lost) {
-        if let Some(id) = response.in_reply_to {
-            responses.insert((response.dest.clone(), response.src.clone(), id));
+    fn envelope(&self) -> Envelope<'_, &str> {
+        // If only one end of a message has a trace, its time stands for both.
+        let received = self.received_at.first().copied();
+        let sent = self.sent_at.or(received).unwrap_or(Instant::START);
+        Envelope {
+            src: &self.src,
+            dest: &self.dest,
+            kind: &self.kind,
+            msg_id: self.msg_id,
+            in_reply_to: self.in_reply_to,
+            sent,
+            arrived: if self.lost { None } else { Some(received.unwrap_or(sent)) },
         }
     }
+}
 
-    for request in transfers.iter_mut().filter(|transfer| transfer.is_request()) {
-        let id = request.msg_id.unwrap_or_default();
-        request.unanswered = !responses.contains(&(request.src.clone(), request.dest.clone(), id));
+/// Marks requests that have no response, and requests whose response was lost. A request has to precede its response.
+///
+/// Any node can respond to a client. A one-way message between nodes is no request, even if it has a `msg_id`.
+pub fn mark_unanswered(transfers: &mut [Transfer]) {
+    let pairs = pair(&transfers.iter().map(Transfer::envelope).collect::<Vec<_>>());
+    for (index, pair) in pairs.into_iter().enumerate() {
+        let is_answered = pair.response.is_some_and(|response| !transfers[response].lost);
+        transfers[index].unanswered = pair.is_call && !is_answered;
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::json::text::beginning;
 use crate::wire::error::ErrorCode;
-use crate::workbench::environment::journal::{Address, BodyHeader, Entry, Journal};
+use crate::workbench::environment::journal::{Address, Entry, Journal};
 use crate::workbench::history::Names;
 use crate::workbench::text::format::{counted, list};
 use crate::workbench::text::pattern::pattern;
@@ -74,7 +74,7 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
             shortened(&error.text)
         ));
     }
-    if !groups.is_empty() && (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
+    if !groups.is_empty() && !journal.is_complete() {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
     let notes =
@@ -168,16 +168,19 @@ fn times(count: usize) -> String {
     if count == 1 { "once".to_owned() } else { counted(count, "time") }
 }
 
-/// Returns the type of the request that a message responds to.
+/// Returns the type of the request that a message responds to. A valid test has errors too, but no `CallIndex`.
 fn request_type(response: &Entry, entries: &[Entry]) -> Option<String> {
-    let header = |entry: &Entry| serde_json::from_str::<BodyHeader>(&entry.body).ok();
-    let msg_id = header(response)?.in_reply_to?;
-
-    let earlier = entries[..entries.partition_point(|entry| entry.id < response.id)].iter().rev();
-    let requests = earlier.filter(|entry| (entry.src, entry.dest) == (response.dest, response.src));
-    let request =
-        requests.take(SEARCHED_MAX).filter_map(header).find(|request| request.msg_id == Some(msg_id))?;
-    Some(request.kind).filter(|kind| !kind.is_empty())
+    let key = response.response_key(&response.parse_header())?;
+    let earlier = entries[..response.index()].iter().rev();
+    let candidates = earlier
+        .filter(|entry| entry.src == response.dest && (entry.src.is_client() || entry.dest == response.src));
+    for request in candidates.take(SEARCHED_MAX) {
+        let header = request.parse_header();
+        if request.request_key(&header) == Some(key) {
+            return Some(header.kind).filter(|kind| !kind.is_empty());
+        }
+    }
+    None
 }
 
 struct Error {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::line::{Kind, Lines};
 use super::spread::{Hop, Spread, Way, between_servers};
 use crate::json::text::beginning;
-use crate::workbench::environment::journal::{BodyHeader, Entry};
+use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{counted, list, millis, thousands};
 use crate::workbench::world::World;
 
@@ -110,6 +110,5 @@ fn describe_hop(Hop { message, wait, transit }: &Hop) -> String {
 }
 
 fn type_of(message: &Entry) -> String {
-    let kind = serde_json::from_str::<BodyHeader>(&message.body).unwrap_or_default().kind;
-    format!("`{}`", beginning(&kind, TYPE_MAX))
+    format!("`{}`", beginning(&message.parse_header().kind, TYPE_MAX))
 }

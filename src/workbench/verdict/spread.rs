@@ -69,8 +69,7 @@ impl<'a> Spread<'a> {
         }
 
         // A full journal lacks the later messages, so only the values of its first half count.
-        let is_whole = journal.entries().len() as u64 == journal.clients.sent + journal.servers.sent;
-        let until = if is_whole {
+        let until = if journal.is_complete() {
             Instant::END
         } else {
             Instant::from_micros(journal.entries().last()?.sent.as_micros() / 2)

@@ -13,7 +13,7 @@ use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Fault;
-use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
+use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::events::state::Update;
 use crate::workbench::events::{EventKind, events};
 use crate::workbench::history::Invocation;
@@ -119,7 +119,7 @@ impl<'a> Outputs<'a> {
     fn of(world: &'a World) -> Option<Self> {
         let journal = world.journal();
         let entries = journal.entries();
-        if (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
+        if !journal.is_complete() {
             return None;
         }
 
@@ -194,7 +194,7 @@ impl<'a> Difference<'a> {
         let is_with_fault = self.outputs[0].is_some_and(|output| output.at == self.earlier.at);
         let run = if is_with_fault { "" } else { " without the fault" };
         let after = self.earlier.after.map(|entry| {
-            let kind = serde_json::from_str::<BodyHeader>(&entry.body).unwrap_or_default().kind;
+            let kind = entry.parse_header().kind;
             format!(", after {} from {}", printable(&beginning(&kind, TEXT_MAX)), entry.src)
         });
 

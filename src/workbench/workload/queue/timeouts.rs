@@ -19,13 +19,11 @@ pub(super) enum Effect {
     Took { element: i64, at: Instant },
 }
 
-/// The members of a request or response that show the effect of a dequeue.
+/// The fields of a response that show the effect of a dequeue.
 #[derive(Deserialize)]
 struct Body {
     #[serde(rename = "type")]
     kind: String,
-    msg_id: Option<u64>,
-    in_reply_to: Option<u64>,
     element: Option<i64>,
     code: Option<i64>,
 }
@@ -77,8 +75,10 @@ impl<'a> Timeouts<'a> {
             return Some(Effect::TookNothing);
         }
 
-        let msg_id = parse(request)?.msg_id?;
-        responses.iter().find_map(|response| late_effect(response, msg_id))
+        let key = request.request_key(&request.parse_header())?;
+        let own =
+            responses.iter().filter(|response| response.response_key(&response.parse_header()) == Some(key));
+        own.copied().find_map(late_effect)
     }
 
     /// Uses the faults, because the journal can lack the request.
@@ -96,17 +96,13 @@ const fn has_timed_out(invocation: &Invocation) -> bool {
     matches!(invocation.outcome, Outcome::Silence { is_indefinite: true })
 }
 
-/// The effect that a message proves, if it is a definite response to the dequeue with this `msg_id`.
-fn late_effect(response: &Entry, msg_id: u64) -> Option<Effect> {
-    let body = parse(response).filter(|body| body.in_reply_to == Some(msg_id))?;
+/// The effect that the response to a dequeue proves, if it is definite.
+fn late_effect(response: &Entry) -> Option<Effect> {
+    let body: Body = serde_json::from_str(&response.body).ok()?;
     match (body.kind.as_str(), body.element) {
         ("dequeue_ok", Some(element)) => Some(Effect::Took { element, at: response.sent }),
         ("dequeue_ok", None) => Some(Effect::TookNothing),
         ("error", _) if ErrorCode(body.code?).is_definite() => Some(Effect::TookNothing),
         _ => None,
     }
-}
-
-fn parse(entry: &Entry) -> Option<Body> {
-    serde_json::from_str(&entry.body).ok()
 }
