@@ -1,5 +1,6 @@
 //! The verdict of a test, and its reasons.
 
+pub(crate) mod calls;
 pub(crate) mod catalog;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod certain;
@@ -36,8 +37,9 @@ mod stalls;
 pub mod why;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use self::calls::CallIndex;
 use self::errors::ErrorLine;
 use self::gap::Gap;
 use self::limits::Excess;
@@ -147,6 +149,8 @@ pub struct Results {
     pub(crate) wrong_refusal: Option<Gap>,
     /// Whether the search for such a response has reached its limit.
     pub(crate) has_unchecked_refusals: bool,
+    /// See [`call_index`](Self::call_index).
+    call_index: OnceLock<CallIndex>,
     is_test: bool,
     /// The workload's name.
     workload: &'static str,
@@ -562,6 +566,7 @@ impl Results {
             difference: None,
             excess: Excess::default(),
             names,
+            call_index: OnceLock::new(),
             is_test: !world.is_recorded(),
             workload,
             threads: world.waits().threads.clone(),
@@ -595,9 +600,14 @@ impl Results {
         finding.is_mere_lack() || (!anomalies.is_empty() && anomalies.iter().all(is_transient))
     }
 
+    /// The index of the journal of `world`, which has to be the judged test. The first call builds it.
+    pub(crate) fn call_index(&self, world: &World) -> &CallIndex {
+        self.call_index.get_or_init(|| CallIndex::of(world))
+    }
+
     fn find_causes(&self, world: &World, questions: &[Question]) -> Vec<Why> {
         if let Some(failure) = &self.failure {
-            return Vec::from_iter(why::failed(world, failure, &self.names));
+            return Vec::from_iter(why::failed(world, self.call_index(world), failure, &self.names));
         }
 
         // The rules assume the requests of built-in workloads. For a program, a success can report a refusal.
@@ -611,7 +621,7 @@ impl Results {
             questions,
             shown: &shown,
         };
-        why::find_causes(world, symptoms, &self.names)
+        why::find_causes(world, self.call_index(world), symptoms, &self.names)
     }
 
     /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that an

@@ -2,7 +2,6 @@
 //!
 //! These lines are facts of the journal, and claim no cause.
 
-mod owners;
 mod steps;
 
 use std::collections::BTreeSet;
@@ -35,7 +34,7 @@ impl Calls {
         if operations.is_empty() {
             return Vec::new();
         }
-        let messages = Messages::of(world);
+        let messages = Messages::new(world, results.call_index(world));
         let all =
             operations.into_iter().map(|operation| Self { operation, steps: messages.steps(operation) });
         all.filter(|calls| !calls.steps.is_empty()).collect()
@@ -55,7 +54,8 @@ impl Calls {
 /// Returns the messages that a failure would show for each operation, and whether each one is certain.
 #[cfg(feature = "internals")]
 pub fn messages_of_operations(world: &World) -> Vec<Vec<(usize, bool)>> {
-    let messages = Messages::of(world);
+    let index = crate::workbench::verdict::calls::CallIndex::of(world);
+    let messages = Messages::new(world, &index);
     let of_step = |step: Step| step.messages.into_iter().map(move |message| (message, step.is_certain));
     (0..world.history().len())
         .map(|operation| messages.steps(operation).into_iter().flat_map(of_step).collect())

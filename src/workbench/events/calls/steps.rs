@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::owners::{Relations, index, relations};
 use crate::json::text::{beginning, excerpt};
 use crate::time::Instant;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{Seconds, counted};
-use crate::workbench::verdict::why::calls::{arrival, header, without_ids};
+use crate::workbench::verdict::calls::body::without_ids;
+use crate::workbench::verdict::calls::{CallIndex, OfOperation};
 use crate::workbench::verdict::why::service::{Effect, Exchange, exchanges};
 use crate::workbench::world::World;
 
@@ -44,9 +44,7 @@ impl Step {
 pub(super) struct Messages<'a> {
     world: &'a World,
     entries: &'a [Entry],
-    relations: Vec<Relations>,
-    /// For each message, the operation for which it was sent, and whether that is certain.
-    operations: Vec<Option<(usize, bool)>>,
+    index: &'a CallIndex,
     exchanges: Vec<Exchange<'a>>,
 }
 
@@ -60,28 +58,15 @@ struct Shown {
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn of(world: &'a World) -> Self {
+    pub(super) fn new(world: &'a World, index: &'a CallIndex) -> Self {
         let entries = world.journal().entries();
-        let mut messages = Self {
-            world,
-            entries,
-            relations: relations(world),
-            operations: Vec::new(),
-            exchanges: exchanges(entries),
-        };
-        // The owner of a message is an earlier one.
-        for message in 0..entries.len() {
-            messages.operations.push(messages.find_operation(message));
-        }
-        messages
+        Self { world, entries, index, exchanges: exchanges(entries, index) }
     }
 
     /// Returns no steps if the journal ends before the operation does.
     pub(super) fn steps(&self, operation: usize) -> Vec<Step> {
-        let journal = self.world.journal();
-        let is_full = (self.entries.len() as u64) < journal.clients.sent + journal.servers.sent;
         let end = self.world.history().get(operation).map(|invocation| invocation.interval.completed);
-        if is_full && end >= self.entries.last().map(|last| last.sent) {
+        if !self.world.journal().is_complete() && end >= self.entries.last().map(|last| last.sent) {
             return Vec::new();
         }
 
@@ -104,33 +89,19 @@ impl<'a> Messages<'a> {
         steps
     }
 
-    fn find_operation(&self, message: usize) -> Option<(usize, bool)> {
-        let Relations { owner, operation, .. } = self.relations[message];
-        let Some(owner) = owner else { return Some((operation?, true)) };
-        let (operation, is_certain) = self.operations[owner.request]?;
-        self.is_followed(owner.request).then_some((operation, is_certain && owner.is_certain))
-    }
-
-    /// Whether the receiver of a message works for its operation. Gossip is not followed, because it can reach all nodes.
-    fn is_followed(&self, message: usize) -> bool {
-        let Relations { owner, expects_response, arrived, .. } = self.relations[message];
-        let Some(owner) = owner else { return true };
-        let Some(response) = self.relations[owner.request].response else { return expects_response };
-        let responds_itself = self.entries[response].src == self.entries[message].dest;
-        responds_itself || (expects_response && arrived < self.relations[response].sent)
-    }
-
     /// Returns the messages of an operation. A response has the place of its arrival, because its node goes on from there.
     fn in_order(&self, operation: usize) -> Vec<Shown> {
         let mut shown = BTreeMap::new();
-        for (message, relations) in self.relations.iter().enumerate() {
-            let Some((_, is_certain)) = self.operations[message].filter(|&(own, _)| own == operation) else {
-                continue;
-            };
-            shown.insert(relations.sent.or(relations.arrived), Shown { message, call: None, is_certain });
-            if let Some(response) = relations.response {
-                let Relations { sent, arrived, .. } = self.relations[response];
-                shown.insert(arrived.or(sent), Shown { message: response, call: Some(message), is_certain });
+        let index = self.index;
+        for message in index.messages_of(operation) {
+            let is_certain = index.operation(message).is_some_and(|of| of.is_certain);
+            shown.insert(
+                index.sent(message).or(index.arrived(message)),
+                Shown { message, call: None, is_certain },
+            );
+            if let Some(response) = index.response(message) {
+                let position = index.arrived(response).or(index.sent(response));
+                shown.insert(position, Shown { message: response, call: Some(message), is_certain });
             }
         }
         shown.into_values().collect()
@@ -140,7 +111,7 @@ impl<'a> Messages<'a> {
         for &Shown { message, call, is_certain } in shown {
             let entry = &self.entries[message];
             let fate = self.fate(message, call).map(|fate| format!("({fate}) ")).unwrap_or_default();
-            let text = fate + &describe(entry);
+            let text = fate + &self.describe(message);
             let can_join = |step: &&mut Step| {
                 call.is_some_and(|call| step.messages == [call] && self.entries[call].dest == entry.src)
                     && step.text.len() + " => ".len() + text.len() <= JOINED_MAX
@@ -149,7 +120,7 @@ impl<'a> Messages<'a> {
                 step.text = format!("{} => {text}", step.text);
                 step.messages.push(message);
             } else {
-                let at = call.and(arrival(entry)).unwrap_or(entry.sent);
+                let at = call.and(entry.arrival()).unwrap_or(entry.sent);
                 let text = format!("{} -> {} {text}", entry.src, entry.dest);
                 steps.push(Step { time_us: Some(at.as_micros()), messages: vec![message], is_certain, text });
             }
@@ -159,11 +130,13 @@ impl<'a> Messages<'a> {
 
     /// Says what is unusual about the delivery of a message.
     fn fate(&self, message: usize, call: Option<usize>) -> Option<String> {
-        let (entry, relations) = (&self.entries[message], &self.relations[message]);
+        let entry = &self.entries[message];
         match (entry.received.len(), entry.dropped) {
             (0, Some(cause)) => Some(format!("dropped: {}", cause.name())),
             (0, None) => Some("still in transit".to_owned()),
-            _ if relations.expects_response && relations.response.is_none() => Some("no response".to_owned()),
+            _ if self.index.is_call(message) && self.index.response(message).is_none() => {
+                Some("no response".to_owned())
+            }
             (copies @ 2.., _) if call.is_none() => Some(format!("arrived {copies} times")),
             _ => self.earlier_response(call?).map(|kind| format!("after {} sent {kind}", entry.dest)),
         }
@@ -171,26 +144,26 @@ impl<'a> Messages<'a> {
 
     /// Returns the type of the response that a node sent without waiting for the result of its call.
     fn earlier_response(&self, call: usize) -> Option<String> {
-        let own = self.relations[self.relations[call].owner?.request].response?;
-        let result = self.relations[call].response?;
+        let own = self.index.response(self.index.owner(call)?.request)?;
+        let result = self.index.response(call)?;
         let is_early = self.entries[own].src == self.entries[call].src
-            && self.relations[own].sent < self.relations[result].arrived;
-        is_early.then(|| excerpt(&header(&self.entries[own]).kind).to_string())
+            && self.index.sent(own) < self.index.arrived(result);
+        is_early.then(|| excerpt(&self.index.header(own).kind).to_string())
     }
 
     /// For a service's response to a read, describes the last write to that key, unless the operation made it itself.
     fn last_write(&self, response: usize, reader: usize) -> Option<String> {
         let position =
-            self.exchanges.binary_search_by_key(&response, |exchange| index(exchange.response)).ok()?;
+            self.exchanges.binary_search_by_key(&response, |exchange| exchange.response.index()).ok()?;
         let read = Some(&self.exchanges[position]).filter(|read| read.effect == Effect::Read)?;
         let mut earlier = self.exchanges[..position].iter();
         let Some(write) = earlier.rfind(|write| write.is_change() && write.place() == read.place()) else {
             return Some("  last write: none".to_owned());
         };
 
-        let operation = match self.operations[index(write.request)] {
-            Some((writer, _)) if writer == reader => return None,
-            Some((writer, is_certain)) => {
+        let operation = match self.index.operation(write.request.index()) {
+            Some(writer) if writer.operation == reader => return None,
+            Some(OfOperation { operation: writer, is_certain }) => {
                 let doubt = if is_certain { "" } else { " probably" };
                 format!("{doubt} for operation {writer} ({})", self.world.history()[writer].operation.f)
             }
@@ -200,7 +173,7 @@ impl<'a> Messages<'a> {
         let value = if write.value() == read.value() { "this value" } else { &value };
         let Entry { src, .. } = write.request;
         let late = self
-            .earlier_response(index(write.request))
+            .earlier_response(write.request.index())
             .map(|kind| format!(", still unconfirmed at its {kind},"))
             .unwrap_or_default();
         Some(format!("  last write: {value}{late} by {src}{operation} at {}", Seconds(write.response.sent)))
@@ -210,9 +183,10 @@ impl<'a> Messages<'a> {
     fn count_unassigned(&self, shown: &[Shown], end: Instant) -> usize {
         let mut spans = BTreeMap::new();
         for &Shown { message, .. } in shown {
-            if let Relations { expects_response: true, arrived: Some(arrived), response, .. } =
-                self.relations[message]
+            if self.index.is_call(message)
+                && let Some(arrived) = self.index.arrived(message)
             {
+                let response = self.index.response(message);
                 let responded = response.map_or(end, |response| self.entries[response].sent.min(end));
                 let (from, to) = spans.entry(self.entries[message].dest).or_insert((arrived, responded));
                 (*from, *to) = (arrived.min(*from), responded.max(*to));
@@ -222,36 +196,38 @@ impl<'a> Messages<'a> {
         for result in
             shown.iter().filter(|shown| shown.call.is_some()).map(|shown| &self.entries[shown.message])
         {
-            if let (Some((_, to)), Some(arrived)) = (spans.get_mut(&result.dest), arrival(result)) {
+            if let (Some((_, to)), Some(arrived)) = (spans.get_mut(&result.dest), result.arrival()) {
                 *to = arrived.max(*to);
             }
         }
-        let unassigned =
-            self.entries.iter().zip(&self.relations).filter(|(_, of)| of.owner.is_none() && !of.is_response);
+        let unassigned = self.entries.iter().enumerate().filter(|&(message, _)| {
+            self.index.owner(message).is_none() && self.index.header(message).in_reply_to.is_none()
+        });
         unassigned
-            .filter(|(entry, of)| {
-                spans.get(&entry.src).is_some_and(|&(from, to)| of.sent > Some(from) && entry.sent <= to)
+            .filter(|&(message, entry)| {
+                let span = spans.get(&entry.src);
+                span.is_some_and(|&(from, to)| self.index.sent(message) > Some(from) && entry.sent <= to)
             })
             .count()
+    }
+
+    /// Formats a body as `cas key="sum" from=1 to=2`.
+    fn describe(&self, message: usize) -> String {
+        let fields = without_ids(&self.entries[message].body).into_iter().flatten();
+        let mut fields: Vec<_> = fields.filter(|(name, _)| name != "type").collect();
+        // A reader looks for the key first, and seldom needs the flag of a `cas`.
+        fields.sort_by_key(|(name, _)| (name != "key", name == "create_if_not_exists"));
+
+        let mut text = self.index.header(message).kind.clone();
+        for (name, value) in fields {
+            let _ = write!(text, " {name}={}", shortened(&value));
+        }
+        beginning(&text, BODY_MAX).into_owned()
     }
 }
 
 const fn remark(text: String) -> Step {
     Step { time_us: None, messages: Vec::new(), is_certain: true, text }
-}
-
-/// Formats a body as `cas key="sum" from=1 to=2`.
-fn describe(entry: &Entry) -> String {
-    let mut fields: Vec<_> =
-        without_ids(&entry.body).into_iter().flatten().filter(|(name, _)| name != "type").collect();
-    // A terminal cuts the end of a line.
-    fields.sort_by_key(|(name, _)| (name != "key", name == "create_if_not_exists"));
-
-    let mut text = header(entry).kind;
-    for (name, value) in fields {
-        let _ = write!(text, " {name}={}", shortened(&value));
-    }
-    beginning(&text, BODY_MAX).into_owned()
 }
 
 fn shortened(value: &serde_json::Value) -> String {

@@ -18,8 +18,8 @@ use crate::workbench::events::state::Update;
 use crate::workbench::events::{EventKind, events};
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{printable, seconds};
+use crate::workbench::verdict::calls::body::without_ids;
 use crate::workbench::verdict::why::NO_DUPLICATES;
-use crate::workbench::verdict::why::calls::without_ids;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 

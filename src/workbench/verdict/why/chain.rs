@@ -18,12 +18,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::calls::{Call, REACTION_MAX, arrival, is_error, result};
+use super::calls::Call;
 use super::evidence::Evidence;
 use super::reason::{APPLY_ONCE, AWAIT_SUCCESS, Why};
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
+use crate::workbench::trace::pairing::REACTION_MAX;
 
 /// Maximum calls of a chain.
 const LINKS_MAX: usize = 256;
@@ -91,7 +92,7 @@ fn describe_if<'a>(
         request.dest,
         evidence.time(arrived),
         chain.describe()?,
-        response.map_or_else(|| "no response".to_owned(), result),
+        response.map_or_else(|| "no response".to_owned(), |response| evidence.result(response)),
         client = request.src,
     );
     Some(Why::new(sentence, &chain.messages(), operations))
@@ -112,7 +113,7 @@ impl<'a> Chain<'a> {
 
     /// Adds the calls that the receiver of a request made for it.
     fn follow(&mut self, served: &Call<'a>) {
-        let (node, Some(arrived)) = (served.request.dest, arrival(served.request)) else { return };
+        let (node, Some(arrived)) = (served.request.dest, served.request.arrival()) else { return };
         // If another node responds, the messages in between need no responses.
         if served.response.is_some_and(|response| response.src != node) {
             return;
@@ -146,7 +147,7 @@ impl<'a> Chain<'a> {
     fn has_other_request(&self, served: &Call<'_>, message: &Entry) -> bool {
         let timeout = self.evidence.world.answer_within();
         let is_open = |other: &Call<'_>| {
-            let arrived = arrival(other.request).filter(|&arrived| arrived <= message.sent);
+            let arrived = other.request.arrival().filter(|&arrived| arrived <= message.sent);
             arrived.is_some_and(|arrived| other.response.is_some() || message.sent <= arrived + timeout)
                 && other.encloses(message)
         };
@@ -164,9 +165,10 @@ impl<'a> Chain<'a> {
 
     /// Whether the client got a success, although a service refused the last change and no other message made up for it.
     pub(super) fn ignores_refusal(&self) -> bool {
-        let is_refused =
-            |Link { call, response, .. }: &Link<'_>| call.changes_service() && response.is_some_and(is_error);
-        self.root.response.is_some_and(|response| !is_error(response))
+        let is_refused = |Link { call, response, .. }: &Link<'_>| {
+            call.changes_service() && response.is_some_and(|response| self.evidence.is_error(response))
+        };
+        self.root.response.is_some_and(|response| !self.evidence.is_error(response))
             && self.links.last().is_some_and(is_refused)
             && self.other_messages().is_empty()
     }
@@ -207,7 +209,7 @@ impl<'a> Chain<'a> {
         let served =
             self.links.iter().map(|link| link.call).filter(|call| call.request.dest.node().is_some());
         for call in served.chain([self.root]) {
-            let Some(arrived) = arrival(call.request) else { continue };
+            let Some(arrived) = call.request.arrival() else { continue };
             let sent = self.evidence.between_servers(arrived, call.responded());
             let own = sent.filter(|entry| entry.src == call.request.dest && call.encloses(entry));
             others.extend(own.filter(|entry| self.root.encloses(entry)).map(|entry| (entry.id, entry)));
@@ -248,9 +250,9 @@ impl<'a> Chain<'a> {
     fn describe_result(&self, link: &Link<'_>) -> String {
         let copies = if link.call.request.received.len() > 1 { ", which arrived twice," } else { "" };
         match link.response {
-            Some(response) => format!("{copies} and got {}", result(response)),
+            Some(response) => format!("{copies} and got {}", self.evidence.result(response)),
             // The node has handled the missing response, so the fault is of no interest.
-            None if self.root.response.is_some_and(|response| !is_error(response)) => {
+            None if self.root.response.is_some_and(|response| !self.evidence.is_error(response)) => {
                 format!("{copies} and got no response in time")
             }
             None => format!("{copies} and got no response: {}", describe_open(self.evidence, link.call)),
@@ -270,9 +272,13 @@ impl Step<'_> {
 /// States where a call without a response ended.
 pub(super) fn describe_open(evidence: &Evidence<'_>, call: &Call<'_>) -> String {
     let receiver = call.request.dest;
-    match (call.response, arrival(call.request)) {
+    match (call.response, call.request.arrival()) {
         (Some(response), _) => {
-            format!("{receiver} sent {}, and {}", result(response), evidence.describe_delivery(response))
+            format!(
+                "{receiver} sent {}, and {}",
+                evidence.result(response),
+                evidence.describe_delivery(response)
+            )
         }
         (None, Some(_)) => format!("{receiver} received it and sent none"),
         (None, None) => evidence.describe_delivery(call.request),
@@ -280,7 +286,7 @@ pub(super) fn describe_open(evidence: &Evidence<'_>, call: &Call<'_>) -> String 
 }
 
 fn is_alike(one: &Call<'_>, other: &Call<'_>) -> bool {
-    (one.request.src, &one.kind) == (other.request.src, &other.kind)
+    (one.request.src, one.kind) == (other.request.src, other.kind)
 }
 
 /// Lists the different nodes and services, or counts them if there are many.

@@ -1,6 +1,6 @@
 //! Explains a write that failed and took effect: its node sent a definite error while one of its calls had no response.
 
-use super::calls::{Call, is_error, result};
+use super::calls::Call;
 use super::chain::{Chain, describe_open};
 use super::evidence::Evidence;
 use super::reason::Why;
@@ -53,7 +53,8 @@ fn refused_too_early(
     let refusal = request.response?;
 
     // A read has no effect.
-    let is_success = |call: &&Call<'_>| call.kind != "read" && call.response.is_some_and(|it| !is_error(it));
+    let is_success =
+        |call: &&Call<'_>| call.kind != "read" && call.response.is_some_and(|it| !evidence.is_error(it));
     let has_number =
         |call: &&Call<'_>| number.is_some_and(|number| number.field(&call.request.body).is_some());
     let is_of_node = |call: &&Call<'_>| call.request.src == refusal.src;
@@ -75,7 +76,7 @@ fn refused_too_early(
          timeout is indeterminate: use code 0",
         refusal.src,
         request.kind,
-        result(refusal),
+        evidence.result(refusal),
         call.kind,
         call.request.dest,
         describe_open(evidence, call),

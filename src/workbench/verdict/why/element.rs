@@ -1,6 +1,6 @@
 //! Explains why a node's own set lacks an element, from the messages that have its number.
 
-use super::calls::{Call, arrival, has_arrived, is_error};
+use super::calls::Call;
 use super::chain::names;
 use super::evidence::Evidence;
 use super::reason::{STORE, Why};
@@ -55,8 +55,8 @@ impl<'a> Search<'a> {
     fn arrived(&self, incoming: &[&'a Entry]) -> Option<Why> {
         let Self { evidence, node, .. } = *self;
         let requested = self.read.request.sent;
-        let own = self.add.response.filter(|response| response.src == node && !is_error(response));
-        let arrivals = incoming.iter().filter_map(|&entry| Some((arrival(entry)?, Some(entry))));
+        let own = self.add.response.filter(|response| response.src == node && !evidence.is_error(response));
+        let arrivals = incoming.iter().filter_map(|&entry| Some((entry.arrival()?, Some(entry))));
         let all = own.map(|response| (response.sent, None)).into_iter().chain(arrivals);
 
         let restart = evidence.last_kill(node, Instant::START, requested);
@@ -123,7 +123,7 @@ impl<'a> Search<'a> {
             return None;
         }
 
-        let Some(&last) = incoming.iter().find(|entry| arrival(entry).is_some()).or(incoming.last()) else {
+        let Some(&last) = incoming.iter().find(|entry| entry.arrival().is_some()).or(incoming.last()) else {
             // The request of the client is also a message with the number.
             let first = *elsewhere.first().filter(|_| self.add.request.dest != node)?;
             let others = names(&elsewhere.iter().map(|entry| entry.dest).collect::<Vec<_>>());
@@ -131,11 +131,11 @@ impl<'a> Search<'a> {
             return Some(self.cause(sentence, Some(first)));
         };
         // If the message arrived between the request and the response, it is unclear whether it was too late.
-        if has_arrived(last, self.read.responded()) {
+        if last.has_arrived(self.read.responded()) {
             return None;
         }
 
-        let end = match arrival(last) {
+        let end = match last.arrival() {
             Some(_) => ", after the read".to_owned(),
             None => format!("; no later message to {node} has this number"),
         };
@@ -158,7 +158,7 @@ impl<'a> Search<'a> {
             first.dest,
             self.missed.name,
             self.evidence.describe_message(first),
-            if arrival(first).is_some() { ", when its connection had ended" } else { "" }
+            if first.arrival().is_some() { ", when its connection had ended" } else { "" }
         );
         Some(self.cause(sentence, Some(first)))
     }
@@ -173,12 +173,12 @@ impl<'a> Search<'a> {
 
         let mut sent = evidence.between_servers(Instant::START, self.read.responded());
         let last = sent.rfind(|entry| entry.dest == node && reached.contains_key(&entry.src));
-        let last = last.filter(|last| !has_arrived(last, self.read.responded()));
+        let last = last.filter(|last| !last.has_arrived(self.read.responded()));
         let sentence = format!(
             "after {} received {} at {}, it sent no message that reached {node} before the read{}",
             self.add.request.dest,
             self.missed.name,
-            evidence.time(arrival(self.add.request)?),
+            evidence.time(self.add.request.arrival()?),
             last.map(|last| format!("; the last was {}", evidence.describe_message(last)))
                 .unwrap_or_default()
         );
@@ -211,7 +211,7 @@ impl<'a> Search<'a> {
             "n{writer} received {} at {}, but no message between nodes has this number; messages have its other values, \
              such as {example}",
             missed.name,
-            evidence.time(arrival(self.add.request)?),
+            evidence.time(self.add.request.arrival()?),
         );
         Some(self.cause(sentence, None))
     }

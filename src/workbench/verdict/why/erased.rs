@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::calls::{field, has_arrived};
 use super::evidence::Evidence;
 use super::reason::{COMPARE_AND_SET, Why};
 use super::service::{Effect, Exchange};
@@ -14,6 +13,7 @@ use crate::workbench::environment::journal::Address;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::number::has_number;
+use crate::workbench::verdict::calls::body::field;
 
 /// Maximum appends that are examined.
 const APPENDS_MAX: usize = 16;
@@ -131,7 +131,7 @@ fn read_before<'a>(
         return None;
     }
 
-    let last = reads.into_iter().rfind(|read| has_arrived(read.response, sent))?;
+    let last = reads.into_iter().rfind(|read| read.response.has_arrived(sent))?;
     let spans_both = |operation: &Invocation| {
         operation.interval.invoked <= last.request.sent
             && sent <= operation.interval.completed

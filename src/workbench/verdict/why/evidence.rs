@@ -2,18 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::calls::{self, Call, arrival};
+use super::calls::Call;
 use super::service::{self, Exchange};
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::environment::journal::{Address, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
+use crate::workbench::verdict::calls::CallIndex;
+use crate::workbench::verdict::calls::body::field;
 use crate::workbench::world::World;
 
 /// A completed test whose journal has every message, with its true sender.
 pub(super) struct Evidence<'a> {
     pub(super) world: &'a World,
+    pub(super) index: &'a CallIndex,
     entries: &'a [Entry],
     names: &'a Names,
     calls: Vec<Call<'a>>,
@@ -26,14 +29,15 @@ pub(super) type Input<'a> = (Instant, &'a Entry);
 
 impl<'a> Evidence<'a> {
     /// Returns `None` if the journal is incomplete, or if a node used a `src` other than its own.
-    pub(super) fn new(world: &'a World, names: &'a Names) -> Option<Self> {
-        let journal = world.journal();
-        let is_complete = journal.entries().len() as u64 == journal.clients.sent + journal.servers.sent;
-        is_complete.then(|| Self::of_first_part(world, names))?
+    pub(super) fn new(world: &'a World, index: &'a CallIndex, names: &'a Names) -> Option<Self> {
+        if !world.journal().is_complete() {
+            return None;
+        }
+        Self::of_first_part(world, index, names)
     }
 
     /// Like [`new`](Self::new), but the journal can lack the later messages. Only a rule that needs none of them may use it.
-    pub(super) fn of_first_part(world: &'a World, names: &'a Names) -> Option<Self> {
+    pub(super) fn of_first_part(world: &'a World, index: &'a CallIndex, names: &'a Names) -> Option<Self> {
         let entries = world.journal().entries();
         if world.borrowed_names().count > 0 {
             return None;
@@ -46,14 +50,30 @@ impl<'a> Evidence<'a> {
         for of_node in inputs.values_mut() {
             of_node.sort_by_key(|&(at, _)| at);
         }
-        Some(Self {
-            world,
-            entries,
-            names,
-            calls: calls::pair(entries),
-            exchanges: service::exchanges(entries),
-            inputs,
-        })
+        let calls = entries.iter().filter(|entry| index.is_call(entry.index())).map(|request| Call {
+            request,
+            kind: &index.header(request.index()).kind,
+            response: index.response(request.index()).map(|response| &entries[response]),
+        });
+        let exchanges = service::exchanges(entries, index);
+        Some(Self { world, index, entries, names, calls: calls.collect(), exchanges, inputs })
+    }
+
+    /// The `type` of a message.
+    pub(super) fn kind(&self, entry: &Entry) -> &'a str {
+        &self.index.header(entry.index()).kind
+    }
+
+    pub(super) fn is_error(&self, response: &Entry) -> bool {
+        self.index.is_error(response.index())
+    }
+
+    /// The type of a response, with the code of an error: `read_ok`, `error 22`.
+    pub(super) fn result(&self, response: &Entry) -> String {
+        match field(response, "code") {
+            Some(code) if self.is_error(response) => format!("error {code}"),
+            _ => self.kind(response).to_owned(),
+        }
     }
 
     /// Formats a time as the checker does.
@@ -113,7 +133,7 @@ impl<'a> Evidence<'a> {
         let rank = simultaneous.filter(|other| (other.process, other.operation.f) == (*process, operation.f));
         let call =
             own.clone().filter(|call| call.kind == operation.f).nth(rank.count()).or_else(|| own.next())?;
-        Some((call, arrival(call.request)?))
+        Some((call, call.request.arrival()?))
     }
 
     /// Whether the receiver of a request responded itself, without an exchange of messages in between.
@@ -130,9 +150,9 @@ impl<'a> Evidence<'a> {
 
     /// Returns the nodes and services that a request can have reached through messages, and the earliest time for each.
     pub(super) fn reached(&self, request: &Entry, until: Instant) -> BTreeMap<Address, Instant> {
-        let mut reached = BTreeMap::from_iter(arrival(request).map(|arrived| (request.dest, arrived)));
+        let mut reached = BTreeMap::from_iter(request.arrival().map(|arrived| (request.dest, arrived)));
         for entry in self.between_servers(request.sent, until) {
-            if let Some(arrived) = arrival(entry).filter(|&arrived| arrived <= until)
+            if let Some(arrived) = entry.arrival().filter(|&arrived| arrived <= until)
                 && reached.get(&entry.src).is_some_and(|since| *since <= entry.sent)
             {
                 let since = reached.entry(entry.dest).or_insert(arrived);
@@ -156,10 +176,11 @@ impl<'a> Evidence<'a> {
     /// that needs no retries, such as an exchange of digests.
     pub(super) fn retry(&self, entry: Option<&Entry>) -> Option<&'static str> {
         let lost = entry.filter(|entry| entry.is_lost())?;
-        let kind = calls::header(lost).kind;
+        let kind = self.kind(lost);
         let later = self.between_servers(lost.sent, Instant::END);
-        let mut on_link =
-            later.filter(|other| (other.src, other.dest) == (lost.src, lost.dest)).map(calls::header);
+        let mut on_link = later
+            .filter(|other| (other.src, other.dest) == (lost.src, lost.dest))
+            .map(|other| self.index.header(other.index()));
         let may_repair = on_link.any(|other| other.in_reply_to.is_none() && other.kind != kind);
         let was_killed = self.last_kill(lost.src, lost.sent, Instant::END).is_some();
         (!may_repair && !was_killed).then_some("send each value again until the receiver acknowledges it")
@@ -168,7 +189,7 @@ impl<'a> Evidence<'a> {
     /// The type, sender and time of a message, and [its delivery](Self::describe_delivery).
     pub(super) fn describe_message(&self, entry: &Entry) -> String {
         let delivery = self.describe_delivery(entry);
-        format!("{} from {} at {}: {delivery}", calls::header(entry).kind, entry.src, self.time(entry.sent))
+        format!("{} from {} at {}: {delivery}", self.kind(entry), entry.src, self.time(entry.sent))
     }
 
     /// States which fault dropped or delayed a message, or else when it arrived.
@@ -176,10 +197,10 @@ impl<'a> Evidence<'a> {
         let delaying = self.world.journal().delaying_fault(entry.id);
         if let Some(window) = delaying.and_then(|index| self.world.faults().get(index)) {
             let until =
-                arrival(entry).map(|arrived| format!(" until {}", self.time(arrived))).unwrap_or_default();
+                entry.arrival().map(|arrived| format!(" until {}", self.time(arrived))).unwrap_or_default();
             return format!("{} delayed it{until}", self.describe_fault(window));
         }
-        if let Some(arrived) = arrival(entry) {
+        if let Some(arrived) = entry.arrival() {
             return format!("it arrived at {}", self.time(arrived));
         }
 

@@ -1,6 +1,5 @@
 //! Explains a crash by the last input of its node: a long line, or a message that arrived twice.
 
-use super::calls::header;
 use super::evidence::Evidence;
 use super::reason::{NO_DUPLICATES, Why};
 use crate::time::{Duration, Instant};
@@ -36,7 +35,7 @@ pub(super) fn duplicate(evidence: &Evidence<'_>, failure: &Failure) -> Option<Wh
     let sentence = format!(
         "the network delivered {} from {} to {node} twice, at {first} and at {again}, just before {node} failed. \
          {NO_DUPLICATES}",
-        header(duplicate).kind,
+        evidence.kind(duplicate),
         duplicate.src,
     );
     Some(Why::new(sentence, &[duplicate], &[]))
@@ -53,7 +52,7 @@ pub(super) fn long_line(evidence: &Evidence<'_>, failure: &Failure) -> Option<Wh
 
     let sentence = format!(
         "{node} exited just after {} from {}, whose body has {} bytes; Maelstrom's Go library reads lines of at most 64 KiB",
-        header(message).kind,
+        evidence.kind(message),
         message.src,
         thousands(message.body.len())
     );

@@ -1,6 +1,6 @@
 //! Explains why an operation did not see an earlier write.
 
-use super::calls::{Call, field, has_arrived};
+use super::calls::Call;
 use super::chain::{Chain, Link};
 use super::element;
 use super::evidence::Evidence;
@@ -11,6 +11,7 @@ use crate::workbench::environment::journal::Entry;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::format::span;
+use crate::workbench::verdict::calls::body::field;
 
 pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     let (write, written) = evidence.request(missed.write)?;
@@ -58,7 +59,7 @@ fn not_stored<'a>(evidence: &'a Evidence<'a>, write: &'a Call<'a>, read: &'a Cal
     let read_targets: Vec<_> = Chain::of(evidence, read).links.iter().map(target).collect();
     let is_late = |link: &Link<'_>| {
         link.call.changes_service()
-            && !has_arrived(link.call.request, read.request.sent)
+            && !link.call.request.has_arrived(read.request.sent)
             && read_targets.contains(&target(link))
     };
     let is_early = write.responded() <= read.request.sent && chain.links.iter().any(is_late);
@@ -81,7 +82,7 @@ fn unreachable(evidence: &Evidence<'_>, write: &Call<'_>, response: &Entry) -> O
 
     let mut sent = evidence.between_servers(write.request.sent, response.sent);
     let first =
-        sent.find(|entry| (entry.src, entry.dest) == (writer, reader) && !has_arrived(entry, response.sent));
+        sent.find(|entry| (entry.src, entry.dest) == (writer, reader) && !entry.has_arrived(response.sent));
     let text =
         format!("no message from {writer} since then had reached {reader}, directly or through others");
     Some(Why::new(text, first.as_slice(), &[]))

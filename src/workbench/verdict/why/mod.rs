@@ -12,7 +12,7 @@
 //! Keys, offsets and other small numbers are no evidence by themselves, because they occur in many fields. The lost values of a set are
 //! explained, but not the values that were in transit during a read.
 
-pub(crate) mod calls;
+mod calls;
 mod chain;
 mod denied;
 mod doubled;
@@ -41,6 +41,7 @@ pub use self::reason::Why;
 use crate::time::Instant;
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::history::Names;
+use crate::workbench::verdict::calls::CallIndex;
 use crate::workbench::world::{Failure, World};
 
 /// Maximum number of unresponsive nodes that are explained.
@@ -50,7 +51,8 @@ const UNRESPONSIVE_MAX: usize = 3;
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
-    find_causes(world, Symptoms { unresponsive: silent, questions, shown: &[] }, &Names::default())
+    let symptoms = Symptoms { unresponsive: silent, questions, shown: &[] };
+    find_causes(world, &CallIndex::of(world), symptoms, &Names::default())
 }
 
 /// What is wrong in a test that ran to its end.
@@ -64,19 +66,25 @@ pub(super) struct Symptoms<'a> {
 }
 
 /// Returns a possible cause of the failure that ended a test.
-pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<Why> {
-    let evidence = &Evidence::new(world, names)?;
+pub(super) fn failed(world: &World, index: &CallIndex, failure: &Failure, names: &Names) -> Option<Why> {
+    let evidence = &Evidence::new(world, index, names)?;
     last_input::long_line(evidence, failure).or_else(|| last_input::duplicate(evidence, failure))
 }
 
 /// Like [`answer`], with the names that the checker's sentences use. Without an answer, returns the calls of a wrong
 /// operation, if they are irregular.
-pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
+pub(super) fn find_causes(
+    world: &World,
+    index: &CallIndex,
+    symptoms: Symptoms<'_>,
+    names: &Names,
+) -> Vec<Why> {
     let Symptoms { unresponsive, questions, shown } = symptoms;
-    let of_register = shown.first().and_then(|&wrong| redelivered::of_register(world, wrong, names));
-    let doubled = || redelivered::doubled(world, questions.first()?, names);
-    let Some(evidence) = &Evidence::new(world, names) else {
-        let causes = of_register.or_else(doubled).into_iter().chain(in_full_journal(world, questions, names));
+    let of_register = shown.first().and_then(|&wrong| redelivered::of_register(world, index, wrong, names));
+    let doubled = || redelivered::doubled(world, index, questions.first()?, names);
+    let Some(evidence) = &Evidence::new(world, index, names) else {
+        let causes =
+            of_register.or_else(doubled).into_iter().chain(in_full_journal(world, index, questions, names));
         return with_example_first(causes.collect(), shown);
     };
 
@@ -107,11 +115,11 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
 }
 
 /// Returns the causes that the first part of a journal can show. The exercises of `kafka` fill the journal.
-fn in_full_journal(world: &World, questions: &[Question], names: &Names) -> Vec<Why> {
+fn in_full_journal(world: &World, index: &CallIndex, questions: &[Question], names: &Names) -> Vec<Why> {
     if world.workload().name() != "kafka" {
         return Vec::new();
     }
-    let Some(evidence) = &Evidence::of_first_part(world, names) else { return Vec::new() };
+    let Some(evidence) = &Evidence::of_first_part(world, index, names) else { return Vec::new() };
     questions.iter().filter_map(|question| offsets::why(evidence, question)).collect()
 }
 

@@ -4,13 +4,14 @@
 
 use serde_json::Value;
 
-use super::calls::{Call, field, has_arrived};
+use super::calls::Call;
 use super::evidence::Evidence;
 use super::reason::{AWAIT_SUCCESS, Why};
 use super::service::{Effect, Exchange};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::question::{Missed, Question};
+use crate::workbench::verdict::calls::body::field;
 
 const END_POLL: &str = "end a poll at the first offset whose message is not stored yet";
 
@@ -149,7 +150,7 @@ fn concurrent<'a>(evidence: &'a Evidence<'a>, call: &'a Call<'a>) -> impl Iterat
 fn is_during(exchange: &Exchange<'_>, served: &Call<'_>) -> bool {
     exchange.request.src == served.request.dest
         && served.encloses(exchange.request)
-        && has_arrived(exchange.response, served.responded())
+        && exchange.response.has_arrived(served.responded())
 }
 
 fn has_code(exchange: &Exchange<'_>, code: ErrorCode) -> bool {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::calls::has_arrived;
 use super::evidence::Evidence;
 use super::reason::{COMPARE_AND_SET, Why};
 use super::service::{Effect, Exchange};
@@ -73,9 +72,7 @@ fn replay<'a>(evidence: &Evidence<'_>, calls: &[&'a Exchange<'a>]) -> Option<(i6
                 let during_add =
                     reads.iter().rev().take_while(|(read, _)| read.response.sent >= add.interval.invoked);
                 let mut own = during_add.filter(|(read, _)| read.request.src == call.request.src);
-                own.find(|&&(read, seen)| {
-                    has_arrived(read.response, call.request.sent) && is_sum(seen, delta)
-                })
+                own.find(|&&(read, seen)| read.response.has_arrived(call.request.sent) && is_sum(seen, delta))
             });
             let is_increment = adds.iter().any(|&(_, delta)| is_sum(sum, delta));
             match (base, last) {

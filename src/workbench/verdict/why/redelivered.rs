@@ -7,14 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::calls::{REACTION_MAX, header};
 use super::evidence::within;
 use super::reason::Why;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::question::Question;
 use crate::workbench::checker::{Completion, Interval, Verdict};
-use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
+use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::{Invocation, Names, Outcome};
+use crate::workbench::trace::pairing::REACTION_MAX;
+use crate::workbench::verdict::calls::CallIndex;
 use crate::workbench::world::World;
 
 /// The kinds of writes, and the fields that identify one in the body of a message.
@@ -37,10 +38,10 @@ struct Redelivery<'a> {
 }
 
 /// Explains a value that is twice in a list or a log.
-pub(super) fn doubled(world: &World, question: &Question, names: &Names) -> Option<Why> {
+pub(super) fn doubled(world: &World, index: &CallIndex, question: &Question, names: &Names) -> Option<Why> {
     let &Question::Doubled { write, read, .. } = question else { return None };
     let seen = world.history().get(read)?.interval.completed;
-    let copy = redeliveries(world).into_iter().find(|copy| {
+    let copy = redeliveries(world, index).into_iter().find(|copy| {
         copy.write == write
             && copy.message.received[1] <= seen
             && !copy.responses.iter().any(|response| has_type(response, "error"))
@@ -52,13 +53,13 @@ pub(super) fn doubled(world: &World, question: &Question, names: &Names) -> Opti
 ///
 /// The history must be linearizable if *each* acknowledged copy takes effect between its arrival and its response. With a
 /// node that ignores copies, the reads contradict that.
-pub(super) fn of_register(world: &World, wrong: usize, names: &Names) -> Option<Why> {
+pub(super) fn of_register(world: &World, index: &CallIndex, wrong: usize, names: &Names) -> Option<Why> {
     if world.workload().name() != "lin-kv" {
         return None;
     }
     let history = world.history();
     let misfit = history.get(wrong)?;
-    let copies = redeliveries(world);
+    let copies = redeliveries(world, index);
     let mut effects: Vec<_> = copies.iter().filter_map(|copy| Some((copy, copy.effect(history)?))).collect();
     effects.sort_by_key(|(_, effect)| effect.interval.invoked);
 
@@ -166,21 +167,20 @@ impl Redelivery<'_> {
     }
 }
 
-fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
+fn redeliveries<'a>(world: &'a World, index: &CallIndex) -> Vec<Redelivery<'a>> {
     let mut duplicated = world.journal().entries().iter().filter(|entry| entry.received.len() > 1).peekable();
     if duplicated.peek().is_none() {
         return Vec::new();
     }
 
-    let requests = write_requests(world);
+    let requests = write_requests(world, index);
     if requests.is_empty() {
         return Vec::new();
     }
 
-    let index = Index::new(world.journal().entries());
+    let traffic = Traffic::new(world.journal().entries(), index);
     let found = duplicated.filter_map(|message| {
-        let BodyHeader { in_reply_to, kind, .. } = header(message);
-        if in_reply_to.is_some() || index.is_replication(message, kind) {
+        if index.header(message.index()).in_reply_to.is_some() || traffic.is_replication(message) {
             return None;
         }
         let alike = objects(message).iter().rev().find_map(|object| requests.get(&arguments(object)?))?;
@@ -190,18 +190,18 @@ fn redeliveries(world: &World) -> Vec<Redelivery<'_>> {
             let is_open = message.sent <= world.history()[write].interval.completed;
             ([request.src, request.dest].contains(&message.src), is_open)
         })?;
-        let responses = index.responses(message, request, world.answer_within())?;
+        let responses = traffic.responses(message, request, world.answer_within())?;
         Some(Redelivery { write, message, responses })
     });
     found.collect()
 }
 
 /// Returns the requests of the writes by their arguments, each with the index of its operation.
-fn write_requests(world: &World) -> BTreeMap<String, Vec<(usize, &Entry)>> {
+fn write_requests<'a>(world: &'a World, calls: &CallIndex) -> BTreeMap<String, Vec<(usize, &'a Entry)>> {
     let mut requests = BTreeMap::<_, Vec<_>>::new();
     for (index, write) in world.history().iter().enumerate() {
         let is_request = |entry: &&Entry| {
-            Some(entry.src) == client(world, write) && header(entry).kind == write.operation.f
+            Some(entry.src) == client(world, write) && calls.header(entry.index()).kind == write.operation.f
         };
         if WRITES.iter().any(|(kind, _)| *kind == write.operation.f)
             && let Some(request) =
@@ -214,48 +214,55 @@ fn write_requests(world: &World) -> BTreeMap<String, Vec<(usize, &Entry)>> {
     requests
 }
 
-/// The messages of a journal by their headers. Duplicates can multiply messages, so a scan for each copy is too slow.
-#[derive(Default)]
-struct Index<'a> {
-    /// The messages for each receiver and `in_reply_to`, the earliest first.
-    responses: BTreeMap<(Address, Option<i64>), Vec<&'a Entry>>,
+/// The messages that are no responses. Duplicates can multiply messages, so a scan for each copy is too slow.
+struct Traffic<'a, 'i> {
+    entries: &'a [Entry],
+    index: &'i CallIndex,
+    /// The messages for each sender and receiver, the earliest first.
+    links: BTreeMap<(Address, Address), Vec<usize>>,
     /// The receivers for each sender, time and `type`.
-    receivers: BTreeMap<(Address, Instant, String), BTreeSet<Address>>,
+    receivers: BTreeMap<(Address, Instant, &'i str), BTreeSet<Address>>,
 }
 
-impl<'a> Index<'a> {
-    fn new(entries: &'a [Entry]) -> Self {
-        let mut index = Self::default();
+impl<'a, 'i> Traffic<'a, 'i> {
+    fn new(entries: &'a [Entry], index: &'i CallIndex) -> Self {
+        let mut traffic = Self { entries, index, links: BTreeMap::new(), receivers: BTreeMap::new() };
         for entry in entries {
-            let BodyHeader { in_reply_to, kind, .. } = header(entry);
-            index.responses.entry((entry.dest, in_reply_to)).or_default().push(entry);
-            index.receivers.entry((entry.src, entry.sent, kind)).or_default().insert(entry.dest);
+            let header = index.header(entry.index());
+            if header.in_reply_to.is_none() {
+                traffic.links.entry((entry.src, entry.dest)).or_default().push(entry.index());
+                traffic
+                    .receivers
+                    .entry((entry.src, entry.sent, &header.kind))
+                    .or_default()
+                    .insert(entry.dest);
+            }
         }
-        index
+        traffic
     }
 
     /// Whether a node sent a message of this type to several receivers at once.
-    fn is_replication(&self, message: &Entry, kind: String) -> bool {
+    fn is_replication(&self, message: &Entry) -> bool {
+        let kind = &*self.index.header(message.index()).kind;
         message.src.node().is_some() && self.receivers[&(message.src, message.sent, kind)].len() > 1
     }
 
     /// Returns the responses to both deliveries of a message that forwards the `request` of a client.
     fn responses(&self, message: &Entry, request: &Entry, timeout: Duration) -> Option<[&'a Entry; 2]> {
-        let find = |receiver, in_reply_to, wait, is_sender: &dyn Fn(Address) -> bool| {
-            let candidates = self.responses.get(&(receiver, in_reply_to))?;
+        let find = |candidates: &[usize], wait, is_sender: &dyn Fn(Address) -> bool| {
             let after = |at, id| {
-                let in_time = within(candidates, at, at + wait, |entry| entry.sent);
-                in_time.iter().copied().find(|entry| entry.id > id && is_sender(entry.src))
+                let in_time = within(candidates, at, at + wait, |&other| self.entries[other].sent).iter();
+                in_time.map(|&other| &self.entries[other]).find(|entry| entry.id > id && is_sender(entry.src))
             };
             let first = after(message.received[0], message.id)?;
             Some([first, after(message.received[1], first.id)?])
         };
-        let back = |in_reply_to, wait| find(message.src, in_reply_to, wait, &|sender| sender == message.dest);
+        let is_receiver = |sender| sender == message.dest;
 
-        find(request.src, header(request).msg_id, timeout, &|sender| sender != request.dest)
-            .or_else(|| back(Some(header(message).msg_id?), timeout))
+        find(self.index.responses(request), timeout, &|sender| sender != request.dest)
+            .or_else(|| find(self.index.responses(message), timeout, &is_receiver))
             // Nodes can also pair their messages by a field of their own.
-            .or_else(|| back(None, REACTION_MAX))
+            .or_else(|| find(self.links.get(&(message.dest, message.src))?, REACTION_MAX, &is_receiver))
     }
 }
 

@@ -1,11 +1,10 @@
 //! The calls to the key-value services, whose protocol is the same for all programs.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
-use super::calls::{field, header};
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::verdict::calls::CallIndex;
+use crate::workbench::verdict::calls::body::field;
 
 /// A request to a key-value service, and the response.
 pub(crate) struct Exchange<'a> {
@@ -54,24 +53,20 @@ impl Exchange<'_> {
 }
 
 /// Returns the calls to services in the order of their responses, which is that of their effects.
-pub(crate) fn exchanges(entries: &[Entry]) -> Vec<Exchange<'_>> {
-    let mut requests = BTreeMap::new();
+pub(crate) fn exchanges<'a>(entries: &'a [Entry], index: &CallIndex) -> Vec<Exchange<'a>> {
     let mut exchanges = Vec::new();
-    for entry in entries {
-        if let Address::Service(_) = entry.dest {
-            requests.insert((entry.src, entry.dest, header(entry).msg_id), entry);
-        } else if let Address::Service(_) = entry.src
-            && let response = header(entry)
-            && let Some(&request) = requests.get(&(entry.dest, entry.src, response.in_reply_to))
-            && let Some(key) = field(request, "key")
+    for response in entries {
+        if let Address::Service(_) = response.src
+            && let Some(request) = index.request(response.index())
+            && let Some(key) = field(&entries[request], "key")
         {
-            let effect = match &*response.kind {
+            let effect = match &*index.header(response.index()).kind {
                 "write_ok" => Effect::Write,
                 "cas_ok" => Effect::Swap,
-                _ if header(request).kind == "read" => Effect::Read,
+                _ if index.header(request).kind == "read" => Effect::Read,
                 _ => Effect::Refused,
             };
-            exchanges.push(Exchange { request, response: entry, key: key.to_string(), effect });
+            exchanges.push(Exchange { request: &entries[request], response, key: key.to_string(), effect });
         }
     }
     exchanges

@@ -1,10 +1,11 @@
 //! Finds the segments and datagrams that cannot have brought an element to a node. Their bytes are not searched.
 
-use super::calls::{Call, arrival, field};
+use super::calls::Call;
 use super::evidence::Evidence;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::relay::body::{is_socket_body, socket_type};
+use crate::workbench::verdict::calls::body::field;
 
 /// Maximum messages of an add that are examined. Each one takes a pass over the journal.
 const PARCELS_MAX: usize = 16;
@@ -35,7 +36,7 @@ fn is_stopped(evidence: &Evidence<'_>, entry: &Entry) -> bool {
     };
     let has_data = || has_sent(entry.src, &["tcp:data"], Instant::END);
     // A handshake repeats its dropped steps.
-    let Some(arrived) = arrival(entry) else {
+    let Some(arrived) = entry.arrival() else {
         return socket_type(&entry.body) != Some("tcp:open") || !has_data();
     };
     let has_ended = |src| has_sent(src, &["tcp:close", "tcp:reset"], arrived);

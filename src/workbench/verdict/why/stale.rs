@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::calls::{Call, field, has_arrived};
+use super::calls::Call;
 use super::chain::Chain;
 use super::evidence::Evidence;
 use super::reason::Why;
@@ -12,6 +12,7 @@ use super::service::{Effect, Exchange};
 use crate::services::Service;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::verdict::calls::body::field;
 
 /// Maximum number of reads that are examined. Each one takes a pass over the calls to services.
 const READS_MAX: usize = 32;
@@ -36,7 +37,7 @@ impl<'a> StaleRead<'a> {
     pub(super) fn last_of_node(evidence: &'a Evidence<'a>, node: Address, by: Instant) -> Vec<Self> {
         let own = evidence.exchanges().iter().filter(|call| call.request.src == node);
         let last: BTreeMap<_, _> =
-            own.filter(|call| has_arrived(call.response, by)).map(|call| (call.place(), call)).collect();
+            own.filter(|call| call.response.has_arrived(by)).map(|call| (call.place(), call)).collect();
 
         let mut calls: Vec<_> = last.into_values().collect();
         calls.sort_by_key(|call| call.request.id);

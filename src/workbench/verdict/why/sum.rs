@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::calls::{arrival, has_arrived, is_error};
 use super::chain::Chain;
 use super::evidence::Evidence;
 use super::reason::Why;
@@ -67,7 +66,7 @@ fn refused_add(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usiz
         let (add, arrived) = evidence.request(index)?;
         let mut inputs = evidence.inputs(add.request.dest, arrived, add.responded()).iter();
         let (_, last) = inputs.rfind(|(_, input)| !input.src.is_client() && add.encloses(input))?;
-        is_error(last).then_some((index, add))
+        evidence.is_error(last).then_some((index, add))
     };
     let fitting = adds.iter().filter(|(_, delta)| delta.signum() == missing.signum());
     let mut candidates = fitting.filter_map(after_an_error).take(FOLLOWED_MAX);
@@ -161,7 +160,7 @@ fn last_chances(evidence: &Evidence<'_>, node: usize, by: Instant) -> BTreeMap<A
     let mut last = BTreeMap::from([(Address::Node(node), by)]);
     // A node forwards a value after the message that brought it, so follow the messages back in time.
     for entry in evidence.between_servers(Instant::START, by).rev() {
-        if let Some(arrived) = arrival(entry)
+        if let Some(arrived) = entry.arrival()
             && last.get(&entry.dest).is_some_and(|last| arrived <= *last)
         {
             let sent = last.entry(entry.src).or_insert(entry.sent);
@@ -181,5 +180,5 @@ fn last_undelivered<'a>(
 ) -> Option<&'a Entry> {
     let sent = evidence.between_servers(since, by);
     sent.filter(|entry| entry.dest.node() == Some(node) && from.contains(&entry.src))
-        .rfind(|entry| !has_arrived(entry, by))
+        .rfind(|entry| !entry.has_arrived(by))
 }

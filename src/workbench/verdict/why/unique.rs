@@ -1,12 +1,12 @@
 //! Searches the bodies of messages for a number that is unique in the test.
 
-use super::calls::without_ids;
 use super::evidence::Evidence;
 use crate::time::Instant;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
+use crate::workbench::verdict::calls::body::without_ids;
 
 /// A written number that was in no message before its write.
 #[derive(Clone, Copy)]

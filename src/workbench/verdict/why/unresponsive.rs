@@ -1,6 +1,6 @@
 //! Explains why a node stopped responding: follows the request with which that began.
 
-use super::calls::{Call, arrival};
+use super::calls::Call;
 use super::chain::{Chain, describe_open};
 use super::evidence::Evidence;
 use super::reason::Why;
@@ -18,7 +18,7 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
     // The `src` is the client's name, which `Names::client` also returns for its process.
     let what = format!("{} of {} at {}", call.kind, request.src, evidence.time(request.sent));
 
-    let Some(arrived) = arrival(request) else {
+    let Some(arrived) = request.arrival() else {
         let delivery = evidence.describe_delivery(request);
         let sentence = format!("{what} did not reach {node}: {delivery}");
         return Some(Why::new(sentence, &[request], &[]));

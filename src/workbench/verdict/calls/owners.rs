@@ -7,11 +7,10 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
+use super::body::content;
 use crate::time::{Duration, Instant};
-use crate::workbench::environment::journal::{Address, Entry, EventKind};
-use crate::workbench::verdict::why::calls::{header, pair, without_ids};
+use crate::workbench::environment::journal::{Address, BodyHeader, Entry, EventKind};
+use crate::workbench::trace::pairing::Pair;
 use crate::workbench::world::World;
 
 /// In real time, a node can react to an input for this long. In virtual time, it reacts in the same turn.
@@ -25,31 +24,23 @@ const OPEN_MAX: usize = 256;
 
 /// The request for which a message was sent. Each message is an index into the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Owner {
-    pub(super) request: usize,
-    pub(super) is_certain: bool,
+pub(crate) struct Owner {
+    pub(crate) request: usize,
+    pub(crate) is_certain: bool,
 }
 
-/// How a message relates to the others.
-#[derive(Clone, Default)]
-pub(super) struct Relations {
+/// Why and when a message was sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Origin {
     /// The owner of a response is that of its call, so it has none here.
     pub(super) owner: Option<Owner>,
-    pub(super) is_response: bool,
-    kind: String,
-    /// For a response, its request.
-    request: Option<usize>,
-    pub(super) expects_response: bool,
-    pub(super) response: Option<usize>,
-    /// The call after whose response the node sent this message and nothing else.
-    previous: Option<usize>,
-    /// The body without its ids, which a retry repeats.
-    content: OnceCell<String>,
     /// For the request of a client, its index in the history.
     pub(super) operation: Option<usize>,
     /// The positions of its sending and of its first arrival among all events.
     pub(super) sent: Option<usize>,
     pub(super) arrived: Option<usize>,
+    /// The call after whose response the node sent this message and nothing else.
+    previous: Option<usize>,
 }
 
 /// The messages that a node received or sent at one time.
@@ -59,40 +50,28 @@ struct Turn {
     outputs: Vec<usize>,
 }
 
-/// Returns the relations of each message of the journal.
-pub(super) fn relations(world: &World) -> Vec<Relations> {
-    let entries = world.journal().entries();
-    let mut all: Vec<_> = entries
-        .iter()
-        .map(header)
-        .map(|header| Relations {
-            is_response: header.in_reply_to.is_some(),
-            kind: header.kind,
-            ..Relations::default()
-        })
-        .collect();
-    for call in pair(entries) {
-        let (request, response) = (index(call.request), call.response.map(index));
-        (all[request].expects_response, all[request].response) = (true, response);
-        if let Some(response) = response {
-            all[response].request = Some(request);
-        }
-    }
-
-    for turns in read_events(world, &mut all).values() {
-        let mut node =
-            Node { world, all: &mut all, open: BTreeMap::new(), newest: None, timer_types: BTreeSet::new() };
+/// Returns the origin of each message of the journal.
+pub(super) fn origins(world: &World, headers: &[BodyHeader], pairs: &[Pair]) -> Vec<Origin> {
+    let mut all = vec![Origin::default(); headers.len()];
+    let contents = vec![OnceCell::new(); headers.len()];
+    for turns in read_events(world, headers, &mut all).values() {
+        let mut node = Node {
+            world,
+            headers,
+            pairs,
+            contents: &contents,
+            all: &mut all,
+            open: BTreeMap::new(),
+            newest: None,
+            timer_types: BTreeSet::new(),
+        };
         node.assign_all(turns);
     }
     all
 }
 
-pub(super) fn index(entry: &Entry) -> usize {
-    usize::try_from(entry.id).expect("the journal has all earlier messages")
-}
-
 /// Sets the positions and the operations of the messages, and returns the turns of each node.
-fn read_events(world: &World, all: &mut [Relations]) -> BTreeMap<usize, Vec<Turn>> {
+fn read_events(world: &World, headers: &[BodyHeader], all: &mut [Origin]) -> BTreeMap<usize, Vec<Turn>> {
     let entries = world.journal().entries();
     let client_of = |operation: usize| {
         world.clients().get(&world.history().get(operation)?.process).copied().map(Address::Client)
@@ -114,12 +93,12 @@ fn read_events(world: &World, all: &mut [Relations]) -> BTreeMap<usize, Vec<Turn
             }
             _ => continue,
         };
-        let (entry, relations) = (&entries[message], &mut all[message]);
-        if is_input { &mut relations.arrived } else { &mut relations.sent }.get_or_insert(position);
+        let (entry, origin) = (&entries[message], &mut all[message]);
+        if is_input { &mut origin.arrived } else { &mut origin.sent }.get_or_insert(position);
         if entry.src.is_client() {
             // A node can forward a request with the `src` of its client, and that copy can arrive late.
             let operation = running.get(&Some(entry.src)).copied();
-            relations.operation = *by_msg_id.entry((entry.src, header(entry).msg_id)).or_insert(operation);
+            origin.operation = *by_msg_id.entry((entry.src, headers[message].msg_id)).or_insert(operation);
         }
 
         let Some(node) = if is_input { entry.dest } else { entry.src }.node() else { continue };
@@ -136,13 +115,17 @@ fn read_events(world: &World, all: &mut [Relations]) -> BTreeMap<usize, Vec<Turn
 /// The state of one node, between two of its turns.
 struct Node<'a> {
     world: &'a World,
-    all: &'a mut [Relations],
+    headers: &'a [BodyHeader],
+    pairs: &'a [Pair],
+    /// The [`content`] of each message, once a retry has needed it.
+    contents: &'a [OnceCell<String>],
+    all: &'a mut [Origin],
     /// The requests that await their response, each with its calls that have got none.
     open: BTreeMap<usize, Vec<usize>>,
     /// The request that arrived last.
     newest: Option<usize>,
     /// The types that the node also sends while it has no request, such as heartbeats.
-    timer_types: BTreeSet<String>,
+    timer_types: BTreeSet<&'a str>,
 }
 
 impl<'a> Node<'a> {
@@ -152,6 +135,15 @@ impl<'a> Node<'a> {
 
     const fn is_real_time(&self) -> bool {
         self.world.waits().is_real_time
+    }
+
+    fn is_response(&self, message: usize) -> bool {
+        self.headers[message].in_reply_to.is_some()
+    }
+
+    /// Returns the call that a response ends. A repeated response ends none.
+    fn ended_call(&self, response: usize) -> Option<usize> {
+        self.pairs[response].request.filter(|&call| self.pairs[call].response == Some(response))
     }
 
     fn assign_all(&mut self, turns: &[Turn]) {
@@ -168,14 +160,14 @@ impl<'a> Node<'a> {
 
     fn receive(&mut self, turn: &Turn) {
         for &input in &turn.inputs {
-            if self.all[input].expects_response {
+            if self.pairs[input].is_call {
                 self.open.entry(input).or_default();
                 self.newest = Some(input);
                 if self.open.len() > OPEN_MAX {
                     self.open.pop_first();
                 }
             }
-            if let Some(call) = self.all[input].request
+            if let Some(call) = self.ended_call(input)
                 && let Some(calls) = self.all[call].owner.and_then(|owner| self.open.get_mut(&owner.request))
             {
                 calls.retain(|&other| other != call);
@@ -185,7 +177,7 @@ impl<'a> Node<'a> {
         // Another node can have responded, and a kill leaves requests without any response.
         let (entries, timeout) = (self.world.journal().entries(), self.world.answer_within());
         self.open.retain(|&request, _| {
-            let response = self.all[request].response;
+            let response = self.pairs[request].response;
             turn.at <= response.map_or(entries[request].sent + timeout, |response| entries[response].sent)
         });
     }
@@ -193,11 +185,11 @@ impl<'a> Node<'a> {
     /// Gives owners to the outputs of a turn. The node can be reacting to each of the `recent` inputs.
     fn assign(&mut self, turn: &Turn, recent: impl Iterator<Item = usize> + Clone) {
         let (responses, messages): (Vec<usize>, Vec<usize>) =
-            turn.outputs.iter().partition(|&&output| self.all[output].is_response);
+            turn.outputs.iter().partition(|&&output| self.is_response(output));
         let has_input = recent.clone().next().is_some();
         let reacting = self.reacting_request(turn, recent, !responses.is_empty());
         let answered_call = match turn.inputs[..] {
-            [input] if !self.is_real_time() => self.all[input].request,
+            [input] if !self.is_real_time() => self.ended_call(input),
             _ => None,
         };
 
@@ -209,7 +201,7 @@ impl<'a> Node<'a> {
             if turn.outputs.len() == 1 {
                 self.all[message].previous = answered_call;
             }
-            if self.all[message].expects_response
+            if self.pairs[message].is_call
                 && let Some(calls) = owner.and_then(|owner| self.open.get_mut(&owner.request))
             {
                 calls.push(message);
@@ -217,12 +209,14 @@ impl<'a> Node<'a> {
         }
 
         if let (&[response], Some(call)) = (&responses[..], answered_call)
-            && let Some(request) = self.all[response].request
+            && let Some(request) = self.ended_call(response)
         {
             self.trace_back(request, call);
         }
-        for request in responses.into_iter().filter_map(|response| self.all[response].request) {
-            self.open.remove(&request);
+        for response in responses {
+            if let Some(request) = self.ended_call(response) {
+                self.open.remove(&request);
+            }
         }
     }
 
@@ -233,9 +227,12 @@ impl<'a> Node<'a> {
         inputs: impl Iterator<Item = usize>,
         responds: bool,
     ) -> Option<Owner> {
-        let mut owners = inputs.map(|input| match &self.all[input] {
-            Relations { is_response: true, request, .. } => self.all[(*request)?].owner,
-            _ => Some(Owner { request: input, is_certain: true }),
+        let mut owners = inputs.map(|input| {
+            if self.is_response(input) {
+                self.all[self.ended_call(input)?].owner
+            } else {
+                Some(Owner { request: input, is_certain: true })
+            }
         });
         let mut owner = owners.next()??;
         for other in owners {
@@ -267,7 +264,7 @@ impl<'a> Node<'a> {
     /// Returns the owner of a message that follows a timer: a retry, or the end of a sleep.
     fn resumed_request(&mut self, message: usize) -> Option<Owner> {
         if self.open.is_empty() {
-            self.timer_types.insert(self.all[message].kind.clone());
+            self.timer_types.insert(&self.headers[message].kind);
         }
         let may_have_slept = self.open.len() == 1 && !self.has_timer_type(message);
         let repeats = |&call: &usize| self.content(call) == self.content(message);
@@ -281,14 +278,11 @@ impl<'a> Node<'a> {
 
     fn content(&self, message: usize) -> (Address, &str) {
         let entry = self.entry(message);
-        (
-            entry.dest,
-            self.all[message].content.get_or_init(|| Value::from(without_ids(&entry.body)).to_string()),
-        )
+        (entry.dest, self.contents[message].get_or_init(|| content(entry)))
     }
 
     fn has_timer_type(&self, message: usize) -> bool {
-        self.timer_types.contains(&self.all[message].kind)
+        self.timer_types.contains(&*self.headers[message].kind)
     }
 
     /// Revises the owners of a chain of calls, because the node responded to `request` as soon as the last one had ended.
