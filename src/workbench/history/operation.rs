@@ -1,7 +1,7 @@
 //! Operations with their results.
 
 use std::collections::BTreeMap;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 
 use super::data::Data;
@@ -170,7 +170,32 @@ impl Invocation {
     }
 }
 
+/// Finds the indexes of the responses that a checker has listed. Each index is returned once.
+///
+/// The workloads of users pass parts of their histories to the same checkers, so a checker cannot know an index.
+pub(crate) struct WrongResponses<'a> {
+    history: &'a [Invocation],
+    taken: HashSet<usize>,
+}
+
+impl<'a> WrongResponses<'a> {
+    pub(crate) fn new(history: &'a [Invocation]) -> Self {
+        Self { history, taken: HashSet::new() }
+    }
+
+    /// A node can send several responses at one instant. Of these, returns one that `is_wrong`.
+    pub(crate) fn take(&mut self, place: Place, is_wrong: impl Fn(&Invocation) -> bool) -> Option<usize> {
+        let simultaneous = (0..self.history.len())
+            .filter(|index| self.history[*index].answered() == place && !self.taken.contains(index));
+        let index = simultaneous.min_by_key(|&index| !is_wrong(&self.history[index]))?;
+        self.taken.insert(index);
+        Some(index)
+    }
+}
+
 /// Returns the indices of the operations with these nodes and response times. Each index is returned once.
+///
+/// Of several responses of a node at one instant, this finds only the first.
 pub fn answered_at(history: &[Invocation], places: impl Iterator<Item = Place>) -> Vec<usize> {
     let places: Vec<Place> = places.collect();
     let mut found: HashMap<Place, Option<usize>> = places.iter().map(|place| (*place, None)).collect();

@@ -63,7 +63,13 @@ fn draw_messages(report: &Report<'_>) -> Option<Picture> {
 /// Returns the index of the wrong operation's first request in the journal.
 fn wrong_request(report: &Report<'_>) -> Option<usize> {
     let world = report.world;
-    let invocation = &world.history()[Focus::of(world, report.results)?.operation?];
+    let operation = Focus::of(world, report.results)?.operation?;
+    if let Some(request) = report.results.call_index(world).messages_of(operation).next() {
+        return Some(request);
+    }
+
+    // The index has only the requests that have arrived.
+    let invocation = &world.history()[operation];
     let client = report.results.names.client(invocation.process);
     let client = Address::parse(&client)?;
 

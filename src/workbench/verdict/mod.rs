@@ -714,8 +714,9 @@ impl SilentNode {
 
     /// The index of the first operation without a response.
     fn first_timeout(&self, history: &[Invocation]) -> Option<usize> {
-        history
-            .iter()
-            .position(|invocation| invocation.node == self.node && invocation.interval.invoked == self.since)
+        history.iter().position(|invocation| {
+            (invocation.node, invocation.interval.invoked) == (self.node, self.since)
+                && matches!(invocation.outcome, Outcome::Silence { .. })
+        })
     }
 }

@@ -14,7 +14,7 @@ use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Completion, Verdict, counter, object};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, WrongResponses};
 
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds to the counter").takes(&[Field::new(
     "delta",
@@ -180,6 +180,19 @@ fn effective_adds(history: &[Invocation]) -> Vec<(usize, i64)> {
     adds
 }
 
+/// Returns the listed wrong reads, each with its index in the history.
+fn wrong_reads<'a>(
+    results: &'a counter::CounterResults,
+    history: &'a [Invocation],
+) -> impl Iterator<Item = (usize, &'a counter::Read)> {
+    let mut responses = WrongResponses::new(history);
+    results.wrong.listed.iter().filter_map(move |wrong| {
+        let index =
+            responses.take(wrong.response(), |read| read.is_final && as_read(read) == Some(*wrong))?;
+        Some((index, wrong))
+    })
+}
+
 impl Finding for counter::CounterResults {
     fn verdict(&self) -> Verdict {
         self.verdict
@@ -203,7 +216,7 @@ impl Finding for counter::CounterResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        answered_at(history, self.wrong.listed.iter().map(counter::Read::response))
+        wrong_reads(self, history).map(|(index, _)| index).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
@@ -214,10 +227,7 @@ impl Finding for counter::CounterResults {
         let Some([sum]) = self.acceptable.as_deref() else { return Vec::new() };
 
         let adds = effective_adds(history);
-        let questions = self.wrong.listed.iter().take(QUESTIONS_MAX).filter_map(|wrong| {
-            let read = history.iter().position(|invocation| {
-                invocation.node == wrong.node && invocation.interval == wrong.interval
-            })?;
+        let questions = wrong_reads(self, history).take(QUESTIONS_MAX).filter_map(|(read, wrong)| {
             let missing = sum.start().checked_sub(wrong.value)?;
             Some(Question::Sum { read, missing, adds: adds.clone() })
         });

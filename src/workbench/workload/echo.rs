@@ -9,7 +9,7 @@ use super::rpc::{Field, Rpc};
 use crate::workbench::checker::{Verdict, echo};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, Outcome, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome, WrongResponses};
 use crate::workbench::text::format::counted;
 
 static ECHO: Rpc = Rpc::new(
@@ -115,7 +115,14 @@ impl Finding for echo::EchoResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        answered_at(history, self.mismatches.listed.iter().map(|mismatch| mismatch.answered))
+        let mut responses = WrongResponses::new(history);
+        let locate = |mismatch: &echo::Mismatch| {
+            responses.take(mismatch.answered, |echo| {
+                echo.operation.value.to_string() == mismatch.sent
+                    && echo.answer().is_some_and(|received| received.to_string() == mismatch.received)
+            })
+        };
+        self.mismatches.listed.iter().filter_map(locate).collect()
     }
 
     fn details(&self) -> Vec<Detail> {

@@ -2,7 +2,6 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashSet};
-use std::iter;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question}
 use crate::workbench::checker::{Place, Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, WrongResponses};
 use crate::workbench::text::format::{counted, millis};
 
 /// Range of the first element, which is random.
@@ -120,10 +119,12 @@ impl Finding for set_full::SetFullResults {
             missing.iter().filter_map(|missing| read_without(missing, history)).collect();
 
         for denied in &self.denied.listed {
-            wrong.extend(answered_at(history, iter::once(denied.read)));
+            wrong.extend(read_with(denied.element, denied.read, history));
             wrong.extend(add_of(denied.element, history));
         }
-        wrong.extend(answered_at(history, self.unexpected.listed.iter().map(|unexpected| unexpected.read)));
+        for unexpected in &self.unexpected.listed {
+            wrong.extend(read_with(unexpected.element, unexpected.read, history));
+        }
 
         let mut seen = BTreeSet::new();
         wrong.retain(|operation| seen.insert(*operation));
@@ -138,7 +139,7 @@ impl Finding for set_full::SetFullResults {
             .filter_map(|missing| question(missing, history, &self.names))
             .take(QUESTIONS_MAX);
         let denied = self.denied.listed.first().and_then(|denied| {
-            let read = answered_at(history, iter::once(denied.read)).into_iter().next()?;
+            let read = read_with(denied.element, denied.read, history)?;
             Some(Question::Denied {
                 write: add_of(denied.element, history)?,
                 mark: Mark::value(&denied.element),
@@ -202,6 +203,12 @@ fn add_of(element: i64, history: &[Invocation]) -> Option<usize> {
     history.iter().position(|Invocation { operation, .. }| {
         operation.f != "read" && operation.value.as_int() == Some(element)
     })
+}
+
+/// The index of the read that shows an element in its response at this place.
+fn read_with(element: i64, response: Place, history: &[Invocation]) -> Option<usize> {
+    WrongResponses::new(history)
+        .take(response, |read| as_read(read).is_some_and(|read| read.elements.contains(&element)))
 }
 
 /// The index of the read that lacks an element. The elements of a recorded history can be names instead of numbers.

@@ -209,9 +209,11 @@ fn model_names(models: &[Model]) -> Vec<&'static str> {
 
 /// Returns the index of a cycle's transaction in the history.
 fn index_of(member: &Member, history: &[Invocation]) -> Option<usize> {
-    history.iter().position(|invocation| {
+    let simultaneous = history.iter().enumerate().filter(|(_, invocation)| {
         Some(invocation.process) == member.process && invocation.interval == member.interval
-    })
+    });
+    // The workload of a user can have further operations, which shift the indexes.
+    simultaneous.map(|(index, _)| index).min_by_key(|&index| index != member.index)
 }
 
 fn client(member: &Member, names: &Names) -> String {

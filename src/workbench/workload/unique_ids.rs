@@ -8,11 +8,12 @@ use super::contract::{Detail, Finding, Generator, GeneratorContext, Headline, Un
 use super::properties::{Order, Properties};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
+use crate::json::canonical::canonical;
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Verdict, unique_ids};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, WrongResponses};
 use crate::workbench::text::format::counted;
 
 static GENERATE: Rpc = Rpc::new("generate", "generate_ok", "Requests an id that no node has returned")
@@ -89,8 +90,11 @@ impl Finding for unique_ids::UniqueIdsResults {
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let duplicates = self.duplicated.listed.iter().take(QUESTIONS_MAX);
-        duplicates.filter_map(|duplicate| question(duplicate, history)).collect()
+        let question = |duplicate: &unique_ids::Duplicate| {
+            let [first, again] = operations_of(duplicate, history)?;
+            Some(Question::GivenTwice { first, again, what: duplicate.id.clone() })
+        };
+        self.duplicated.listed.iter().take(QUESTIONS_MAX).filter_map(question).collect()
     }
 
     fn anomalies(&self) -> Vec<String> {
@@ -98,9 +102,8 @@ impl Finding for unique_ids::UniqueIdsResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let responses =
-            self.duplicated.listed.iter().flat_map(|duplicate| [duplicate.again, duplicate.first]);
-        answered_at(history, responses)
+        let pairs = self.duplicated.listed.iter().filter_map(|duplicate| operations_of(duplicate, history));
+        pairs.flat_map(|[first, again]| [again, first]).collect()
     }
 
     fn details(&self) -> Vec<Detail> {
@@ -113,11 +116,13 @@ impl Finding for unique_ids::UniqueIdsResults {
     }
 }
 
-/// Creates the question why two operations got the same id.
-fn question(duplicate: &unique_ids::Duplicate, history: &[Invocation]) -> Option<Question> {
-    let first = history.iter().position(|invocation| invocation.answered() == duplicate.first)?;
-    let again = history.iter().position(|invocation| invocation.answered() == duplicate.again)?;
-    Some(Question::GivenTwice { first, again, what: duplicate.id.clone() })
+/// Returns the indexes of the first and the second operation that got an id.
+fn operations_of(duplicate: &unique_ids::Duplicate, history: &[Invocation]) -> Option<[usize; 2]> {
+    let id = canonical(&duplicate.id);
+    let has_id =
+        |generate: &Invocation| generate.answer().is_some_and(|own| canonical(&own.to_string()) == id);
+    let mut responses = WrongResponses::new(history);
+    Some([responses.take(duplicate.first, has_id)?, responses.take(duplicate.again, has_id)?])
 }
 
 #[cfg(test)]

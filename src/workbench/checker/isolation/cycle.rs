@@ -86,6 +86,7 @@ pub(super) fn member(transactions: &Transactions, index: u32) -> Member {
         interval: transaction.interval,
         completion: transaction.completion,
         ops: transactions.ops_of(index).map(|op| transactions.format_op(op)).collect(),
+        index: index as usize,
     }
 }
 

@@ -110,6 +110,8 @@ pub struct Member {
     pub completion: Completion,
     /// The micro-operations, such as `r 9 [… 3 4]`. Long lists are cut.
     pub ops: Vec<String>,
+    /// The index among all transactions.
+    pub(crate) index: usize,
 }
 
 /// The reason why a transaction of a cycle must precede the next one.

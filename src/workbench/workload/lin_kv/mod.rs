@@ -5,7 +5,6 @@ mod operations;
 pub(crate) mod refusals;
 mod registers;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde_json::json;
@@ -264,9 +263,13 @@ fn failed_overwrite(anomaly: &Anomaly, history: &[Invocation]) -> Option<Registe
 }
 
 fn index_of(operation: &RegisterOperation, history: &[Invocation]) -> Option<usize> {
-    history.iter().position(|invocation| {
+    let simultaneous = history.iter().enumerate().filter(|(_, invocation)| {
         invocation.process as u64 == operation.process && invocation.interval == operation.interval
-    })
+    });
+    // Without a latency, a client can complete several operations at one instant.
+    let (index, _) =
+        simultaneous.min_by_key(|(_, invocation)| register_operation(invocation) != Some(*operation))?;
+    Some(index)
 }
 
 /// The longest order of a key, for `results.json`.
@@ -314,13 +317,9 @@ impl Finding for linearizable::LinearizableResults {
             return Vec::new();
         }
 
-        let mut locations = HashMap::with_capacity(history.len());
-        for (index, invocation) in history.iter().enumerate() {
-            locations.insert((invocation.process as u64, invocation.interval), (index, invocation.node));
-        }
-        let locate =
-            |operation: &RegisterOperation| locations.get(&(operation.process, operation.interval)).copied();
-
+        let locate = |operation: &RegisterOperation| {
+            index_of(operation, history).map(|index| (index, history[index].node))
+        };
         let operations: Vec<_> = history.iter().filter_map(register_operation).collect();
         let anomalies = self.anomalies.listed.iter().take(PICTURES_MAX);
         anomalies.map(|anomaly| pictures::register::draw(anomaly, &operations, &self.names, locate)).collect()

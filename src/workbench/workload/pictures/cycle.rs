@@ -302,6 +302,7 @@ mod tests {
         let mut names = Names::of_clients([(7, 12)].into());
         names.events = vec![(48, None)];
         let members = [Some(7), None].map(|process| Member {
+            index: 0,
             process,
             node: Some(1),
             interval: Interval { invoked: Instant::START, completed: Instant::START },
