@@ -26,6 +26,7 @@ use crate::workbench::environment::journal::BodyHeader;
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::thousands;
+use crate::workbench::verdict::endless::COST_LIMIT;
 use crate::workbench::verdict::needs_more_successes;
 use crate::workbench::world::World;
 
@@ -236,11 +237,11 @@ impl Flood {
         let (node, kind) = self.main_sender(world);
         let reason = format!(
             "a request {result} after virtual time had charged {} µs for each message, {:.1} s in all: nodes send without \
-             end, or send messages for longer than a timeout{kind}. If they are correct, test in real time",
+             end, or send messages for longer than a timeout{kind}",
             TIME_PER_MESSAGE.as_micros(),
             cost.as_secs_f64()
         );
-        world.end_at_limit(node, "messages before a response", reason);
+        world.end_at_limit(node, COST_LIMIT, reason);
     }
 
     fn fail_for_loop(&self, world: &mut World, node: usize) {

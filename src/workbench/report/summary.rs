@@ -47,12 +47,13 @@ pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>, calls: &[Calls
     lines.0.extend(results.excess.lines.0.iter().cloned().map(Line::at_end));
 
     let has_why = lines.first(Kind::Cause).or(lines.first(Kind::Mistake)).is_some();
-    let calls = if has_why { &[] } else { calls };
-    for operation in calls {
-        lines.0.push(Line::new(Kind::Operation, operation.title()).at_end());
+    // Beside a cause, a request and its response alone add nothing.
+    for operation in calls.iter().filter(|operation| !has_why || operation.has_caused_messages) {
+        lines.0.push(Line::of_operation(operation.title(), operation.is_wrong).at_end());
         lines.0.extend(operation.lines().map(|line| Line::new(Kind::Call, line).at_end()));
     }
-    lines.finish(lead.and_then(|lead| results.help(lead, report.world, !calls.is_empty())))
+    let has_only_calls = !has_why && !calls.is_empty();
+    lines.finish(lead.and_then(|lead| results.help(lead, report.world, has_only_calls)))
 }
 
 /// Names the first operations that an invalid verdict is about, with their nodes and times.

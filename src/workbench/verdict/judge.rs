@@ -51,6 +51,7 @@ impl Results {
             self.accept_short_plan(world);
         }
         if self.verdict != Verdict::Valid {
+            self.find_endless_operation(world);
             self.logged = Logged::of(world, self.deadlines(world), &self.names);
         }
         if self.verdict == Verdict::Invalid {

@@ -162,7 +162,7 @@ impl Results {
 
     /// Returns the next step: advice that holds for each cause that is still possible, or else the next command.
     ///
-    /// A summary that `shows_calls` needs no command for the events.
+    /// A summary that `shows_calls` in place of a cause needs no command for the events.
     pub(crate) fn help(&self, lead: &Lead<'_>, world: &World, shows_calls: bool) -> Option<String> {
         let remedy =
             self.why.first().and_then(|why| why.remedy).filter(|_| lead.has_cause && lead.name != EXCEPTION);

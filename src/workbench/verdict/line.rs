@@ -12,6 +12,9 @@ pub(crate) struct Line {
     /// The part of the text that a short summary shows, if the finding already has the rest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     part: Option<String>,
+    /// Whether this is the title of the operation that the verdict is about.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_wrong: bool,
     /// Whether the line only sums up others. Such lines end a full summary, whose first lines scripts read.
     #[serde(skip)]
     is_summary: bool,
@@ -20,7 +23,7 @@ pub(crate) struct Line {
     pub(crate) why: Option<Why>,
 }
 
-/// What a line is for. A short summary has the kinds up to `Help`, in this order.
+/// What a line is for. A short summary has the kinds up to `Help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Kind {
@@ -70,7 +73,11 @@ pub(crate) enum Kind {
 
 impl Line {
     pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
-        Self { kind, text: text.into(), part: None, is_summary: false, why: None }
+        Self { kind, text: text.into(), part: None, is_wrong: false, is_summary: false, why: None }
+    }
+
+    pub(crate) fn of_operation(title: String, is_wrong: bool) -> Self {
+        Self { is_wrong, ..Self::new(Kind::Operation, title) }
     }
 
     pub(super) fn of_cause(kind: Kind, why: &Why) -> Self {

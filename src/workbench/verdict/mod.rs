@@ -7,6 +7,7 @@ pub(crate) mod certain;
 #[cfg(all(unix, feature = "cli"))]
 mod chosen;
 pub(crate) mod effects;
+pub(crate) mod endless;
 mod errors;
 mod evidence;
 mod explain;
@@ -124,6 +125,8 @@ pub struct Results {
     pub(crate) reasons: Vec<Reason>,
     /// The operations that show an unmet requirement.
     pub(crate) unmet_operations: Vec<usize>,
+    /// The request that never ended, as an index into the history.
+    pub(crate) endless: Option<usize>,
     /// Nodes that served no request after the faults, as sentences.
     stuck: Vec<String>,
     /// Whether a node has served any request of the history.
@@ -555,6 +558,7 @@ impl Results {
             polling: world.polling().clone(),
             reasons: Vec::new(),
             unmet_operations: Vec::new(),
+            endless: None,
             has_served: faults::has_served(world),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
@@ -624,11 +628,11 @@ impl Results {
         why::find_causes(world, self.call_index(world), symptoms, &self.names)
     }
 
-    /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that an
-    /// unresponsive node did not answer, and operations that the checker found.
+    /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that
+    /// never got their response, and operations that the checker found.
     pub fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let mut offending: Vec<usize> =
-            self.silent.iter().filter_map(|node| node.first_timeout(history)).collect();
+        let mut offending = Vec::from_iter(self.endless);
+        offending.extend(self.silent.iter().filter_map(|node| node.first_timeout(history)));
         offending.extend(self.finding.offending(history));
 
         let mut seen = BTreeSet::new();

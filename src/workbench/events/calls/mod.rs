@@ -2,6 +2,7 @@
 //!
 //! These lines are facts of the journal, and claim no cause.
 
+mod fold;
 mod steps;
 
 use std::collections::BTreeSet;
@@ -25,18 +26,28 @@ pub(crate) struct Calls {
     /// The index in the history.
     pub(crate) operation: usize,
     pub(crate) steps: Vec<Step>,
+    /// Whether this is the operation that the verdict is about. It contradicts the others.
+    #[serde(skip)]
+    pub(crate) is_wrong: bool,
+    /// Whether the request has caused any message apart from its response.
+    #[serde(skip)]
+    pub(crate) has_caused_messages: bool,
 }
 
 impl Calls {
-    /// Returns the calls of the operations that an invalid verdict is about, in the order of their starts.
+    /// Returns the calls of the operations that a verdict is about, in the order of their starts.
     pub(crate) fn of_failure(world: &World, results: &Results) -> Vec<Self> {
         let operations = wrong_operations(world, results);
-        if operations.is_empty() {
-            return Vec::new();
-        }
-        let messages = Messages::new(world, results.call_index(world));
-        let all =
-            operations.into_iter().map(|operation| Self { operation, steps: messages.steps(operation) });
+        let Some(&wrong) = operations.first() else { return Vec::new() };
+        let index = results.call_index(world);
+        let messages = Messages::new(world, index);
+
+        let all = BTreeSet::from_iter(operations).into_iter().map(|operation| Self {
+            operation,
+            steps: messages.steps(operation),
+            is_wrong: operation == wrong,
+            has_caused_messages: index.messages_of(operation).nth(1).is_some(),
+        });
         all.filter(|calls| !calls.steps.is_empty()).collect()
     }
 
@@ -56,17 +67,16 @@ impl Calls {
 pub fn messages_of_operations(world: &World) -> Vec<Vec<(usize, bool)>> {
     let index = crate::workbench::verdict::calls::CallIndex::of(world);
     let messages = Messages::new(world, &index);
-    let of_step = |step: Step| step.messages.into_iter().map(move |message| (message, step.is_certain));
-    (0..world.history().len())
-        .map(|operation| messages.steps(operation).into_iter().flat_map(of_step).collect())
-        .collect()
+    (0..world.history().len()).map(|operation| messages.unfolded(operation)).collect()
 }
 
-fn wrong_operations(world: &World, results: &Results) -> BTreeSet<usize> {
+/// Returns the wrong operation, and then those that it contradicts.
+fn wrong_operations(world: &World, results: &Results) -> Vec<usize> {
     let history = world.history();
     let has_failed = |invocation: &Invocation| invocation.answer().is_none();
     match results.main_reason() {
-        _ if results.verdict != Verdict::Invalid => BTreeSet::new(),
+        Some(Reason::Ended(_)) => Vec::from_iter(results.endless),
+        _ if results.verdict != Verdict::Invalid => Vec::new(),
         Some(Reason::Anomaly | Reason::Unresponsive) => {
             operations_of_anomaly(world, results).unwrap_or_default()
         }
@@ -84,14 +94,14 @@ fn wrong_operations(world: &World, results: &Results) -> BTreeSet<usize> {
                 .filter(|(_, one)| has_failed(one) && one.was_sent() && !one.is_final);
             failed.max_by_key(|(_, one)| !is_served(one)).map(|(index, _)| index).into_iter().collect()
         }
-        Some(Reason::Unmet(..)) => results.unmet_operations.iter().copied().collect(),
+        Some(Reason::Unmet(..)) => results.unmet_operations.clone(),
         Some(Reason::NoRecovery) => world.refusals().iter().copied().take(1).collect(),
-        _ => BTreeSet::new(),
+        _ => Vec::new(),
     }
 }
 
 /// Returns the first wrong operation, and those that it contradicts.
-fn operations_of_anomaly(world: &World, results: &Results) -> Option<BTreeSet<usize>> {
+fn operations_of_anomaly(world: &World, results: &Results) -> Option<Vec<usize>> {
     let wrong = Focus::of(world, results)?.at_end_of_anomaly(world, results).operation?;
     let questions = results.finding.questions(world.history());
     let pairs = questions.iter().map(|question| match *question {
@@ -104,10 +114,10 @@ fn operations_of_anomaly(world: &World, results: &Results) -> Option<BTreeSet<us
     let witnesses = results.finding.first_witnesses(world.history());
     let pair = pairs.filter(|pair| pair.contains(&wrong)).take(1);
 
-    let mut operations = BTreeSet::from([wrong]);
+    let mut operations = vec![wrong];
     for other in witnesses.contains(&wrong).then_some(witnesses).into_iter().chain(pair).flatten() {
-        if operations.len() < OPERATIONS_MAX {
-            operations.insert(other);
+        if operations.len() < OPERATIONS_MAX && !operations.contains(&other) {
+            operations.push(other);
         }
     }
     Some(operations)

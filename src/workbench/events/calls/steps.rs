@@ -2,19 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
 
+use super::fold::fold;
 use crate::json::text::{beginning, excerpt};
 use crate::time::Instant;
 use crate::workbench::environment::journal::Entry;
-use crate::workbench::text::format::{Seconds, counted};
-use crate::workbench::verdict::calls::body::without_ids;
+use crate::workbench::text::format::{Seconds, counted, thousands};
+use crate::workbench::verdict::calls::body::{content, field, without_ids};
 use crate::workbench::verdict::calls::{CallIndex, OfOperation};
 use crate::workbench::verdict::why::service::{Effect, Exchange, exchanges};
 use crate::workbench::world::World;
 
-/// Maximum messages of an operation. Of more, the first and the last half are shown.
+/// Maximum messages of an operation, after equal calls are folded. Of more, the first and the last half are shown.
 const MESSAGES_MAX: usize = 40;
 
 /// Maximum characters of a body, and of one of its values. A longer value keeps both ends, because lists grow at their end.
@@ -55,6 +57,8 @@ struct Shown {
     /// For a response, its request.
     call: Option<usize>,
     is_certain: bool,
+    /// The number of equal calls that the message stands for.
+    times: usize,
 }
 
 impl<'a> Messages<'a> {
@@ -63,14 +67,16 @@ impl<'a> Messages<'a> {
         Self { world, entries, index, exchanges: exchanges(entries, index) }
     }
 
-    /// Returns no steps if the journal ends before the operation does.
+    /// Returns no steps if the journal lacks the request.
     pub(super) fn steps(&self, operation: usize) -> Vec<Step> {
-        let end = self.world.history().get(operation).map(|invocation| invocation.interval.completed);
-        if !self.world.journal().is_complete() && end >= self.entries.last().map(|last| last.sent) {
+        let own: Vec<_> = self.index.messages_of(operation).collect();
+        let Some(invocation) = self.world.history().get(operation).filter(|_| !own.is_empty()) else {
             return Vec::new();
-        }
+        };
+        let end = invocation.interval.completed;
 
-        let shown = self.in_order(operation);
+        let calls: Vec<_> = own.iter().map(|&message| self.identity(message)).collect();
+        let shown = self.in_order(fold(&calls).into_iter().map(|(position, times)| (own[position], times)));
         let mut steps = Vec::new();
         if shown.len() > MESSAGES_MAX {
             self.add_steps(&shown[..MESSAGES_MAX / 2], operation, &mut steps);
@@ -79,36 +85,65 @@ impl<'a> Messages<'a> {
         } else {
             self.add_steps(&shown, operation, &mut steps);
         }
-        if let count @ 1.. = self.count_unassigned(&shown, end.unwrap_or(Instant::END)) {
-            // A short screen keeps the first and the last line, which are the request and usually its response.
+        if let count @ 1.. = self.count_unassigned(&shown, end) {
+            // The last line stays that of the response.
             steps.insert(
                 1,
                 remark(format!("not shown: {} whose operation is unknown", counted(count, "message"))),
             );
         }
+        if self.is_after_journal(end) {
+            steps.push(remark("… the journal is full, so it lacks all later messages".to_owned()));
+        }
         steps
     }
 
-    /// Returns the messages of an operation. A response has the place of its arrival, because its node goes on from there.
-    fn in_order(&self, operation: usize) -> Vec<Shown> {
+    /// Returns each message of an operation, and whether it is certain.
+    #[cfg(feature = "internals")]
+    pub(super) fn unfolded(&self, operation: usize) -> Vec<(usize, bool)> {
+        let shown = self.in_order(self.index.messages_of(operation).map(|message| (message, 1)));
+        shown.into_iter().map(|shown| (shown.message, shown.is_certain)).collect()
+    }
+
+    fn is_after_journal(&self, at: Instant) -> bool {
+        !self.world.journal().is_complete() && Some(at) >= self.entries.last().map(|last| last.sent)
+    }
+
+    /// Returns what two calls have in common if they are equal. The text of an error can differ.
+    fn identity(&self, call: usize) -> impl Eq + Hash + use<> {
+        let result = self.index.response(call).map(|response| {
+            let entry = &self.entries[response];
+            let body = match field(entry, "code") {
+                Some(code) if self.index.is_error(response) => code.to_string(),
+                _ => content(entry),
+            };
+            (body, self.fate(response, Some(call)))
+        });
+        let request @ Entry { src, dest, .. } = &self.entries[call];
+        (format!("{src} {dest} {}", content(request)), self.fate(call, None), result)
+    }
+
+    /// Adds the responses to messages with their counts. A response has the place of its arrival, because its node goes on
+    /// from there.
+    fn in_order(&self, messages: impl Iterator<Item = (usize, usize)>) -> Vec<Shown> {
         let mut shown = BTreeMap::new();
         let index = self.index;
-        for message in index.messages_of(operation) {
+        for (message, times) in messages {
             let is_certain = index.operation(message).is_some_and(|of| of.is_certain);
             shown.insert(
                 index.sent(message).or(index.arrived(message)),
-                Shown { message, call: None, is_certain },
+                Shown { message, call: None, is_certain, times },
             );
             if let Some(response) = index.response(message) {
                 let position = index.arrived(response).or(index.sent(response));
-                shown.insert(position, Shown { message: response, call: Some(message), is_certain });
+                shown.insert(position, Shown { message: response, call: Some(message), is_certain, times });
             }
         }
         shown.into_values().collect()
     }
 
     fn add_steps(&self, shown: &[Shown], operation: usize, steps: &mut Vec<Step>) {
-        for &Shown { message, call, is_certain } in shown {
+        for &Shown { message, call, is_certain, times } in shown {
             let entry = &self.entries[message];
             let fate = self.fate(message, call).map(|fate| format!("({fate}) ")).unwrap_or_default();
             let text = fate + &self.describe(message);
@@ -121,7 +156,8 @@ impl<'a> Messages<'a> {
                 step.messages.push(message);
             } else {
                 let at = call.and(entry.arrival()).unwrap_or(entry.sent);
-                let text = format!("{} -> {} {text}", entry.src, entry.dest);
+                let count = if times > 1 { format!("({} times) ", thousands(times)) } else { String::new() };
+                let text = format!("{} -> {} {count}{text}", entry.src, entry.dest);
                 steps.push(Step { time_us: Some(at.as_micros()), messages: vec![message], is_certain, text });
             }
             steps.extend(self.last_write(message, operation).map(remark));
@@ -134,12 +170,18 @@ impl<'a> Messages<'a> {
         match (entry.received.len(), entry.dropped) {
             (0, Some(cause)) => Some(format!("dropped: {}", cause.name())),
             (0, None) => Some("still in transit".to_owned()),
-            _ if self.index.is_call(message) && self.index.response(message).is_none() => {
-                Some("no response".to_owned())
-            }
+            _ if self.lacks_response(message) => Some("no response".to_owned()),
             (copies @ 2.., _) if call.is_none() => Some(format!("arrived {copies} times")),
             _ => self.earlier_response(call?).map(|kind| format!("after {} sent {kind}", entry.dest)),
         }
+    }
+
+    /// Whether a call got no response. That is unknown if its operation has outlasted the journal.
+    fn lacks_response(&self, message: usize) -> bool {
+        let end = |of: OfOperation| self.world.history()[of.operation].interval.completed;
+        self.index.is_call(message)
+            && self.index.response(message).is_none()
+            && !self.index.operation(message).is_some_and(|of| self.is_after_journal(end(of)))
     }
 
     /// Returns the type of the response that a node sent without waiting for the result of its call.

@@ -110,6 +110,15 @@ impl CallIndex {
         (0..self.operations.len()).filter(is_own)
     }
 
+    /// Returns for each of these operations the number of messages that its request caused, without responses.
+    pub(crate) fn count_caused(&self, operations: usize) -> Vec<usize> {
+        let mut counts = vec![0_usize; operations];
+        for of in self.operations.iter().flatten() {
+            counts[of.operation] += 1;
+        }
+        counts.into_iter().map(|with_request| with_request.saturating_sub(1)).collect()
+    }
+
     fn find_operation(&self, message: usize, entries: &[Entry]) -> Option<OfOperation> {
         let Origin { owner, operation, .. } = self.origins[message];
         let Some(owner) = owner else { return Some(OfOperation { operation: operation?, is_certain: true }) };

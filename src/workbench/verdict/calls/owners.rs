@@ -193,10 +193,14 @@ impl<'a> Node<'a> {
             _ => None,
         };
 
+        // The calls that the inputs have ended, unless a message has repeated them.
+        let mut ended: Vec<_> = turn.inputs.iter().filter_map(|&input| self.ended_call(input)).collect();
+
         for message in messages {
             // In real time, a timer often fires within the time for a reaction.
             let may_be_of_timer = self.is_real_time() && self.has_timer_type(message);
             let owner = if has_input && !may_be_of_timer { reacting } else { self.resumed_request(message) };
+            let owner = owner.or_else(|| self.repeating_request(message, &mut ended));
             self.all[message].owner = owner;
             if turn.outputs.len() == 1 {
                 self.all[message].previous = answered_call;
@@ -274,6 +278,14 @@ impl<'a> Node<'a> {
             .filter(|(_, calls)| if calls.is_empty() { may_have_slept } else { calls.iter().any(repeats) });
         let (&request, _) = candidates.next()?;
         candidates.next().is_none().then_some(Owner { request, is_certain: false })
+    }
+
+    /// Returns the owner of a message that repeats one of the calls that have just `ended`, and removes that call.
+    fn repeating_request(&self, message: usize, ended: &mut Vec<usize>) -> Option<Owner> {
+        let position =
+            ended.iter().take(OPEN_MAX).position(|&call| self.content(call) == self.content(message))?;
+        let owner = self.all[ended.remove(position)].owner?;
+        Some(Owner { is_certain: false, ..owner })
     }
 
     fn content(&self, message: usize) -> (Address, &str) {
