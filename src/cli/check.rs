@@ -11,9 +11,9 @@ use clap::Args;
 use crate::args::whole_number;
 use crate::cli::job::options::{Named, workloads};
 use crate::cli::job::result_files::protect_report;
-use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::program_name;
-use crate::cli::print::summary::{add_lines, full_lines, meaning};
+use crate::cli::print::summary::{add_summary, full_lines, meaning};
 use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status, with_flag};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
@@ -214,15 +214,16 @@ fn summary(judgement: &Judgement, size: &str) -> Text {
 }
 
 fn brief(mut screen: Screen, judgement: &Judgement, size: &str) -> Text {
-    screen.verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
+    let (mut verdict, mut references) = (screen.blank(), screen.blank());
+    verdict.verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
     let (finding, lines) = judgement.lines();
-    add_lines(&mut screen, &lines);
     if let Some((meaning, command)) = finding.map(|finding| meaning(&program_name(), finding)) {
-        screen.blank_line(Rank::Detail);
+        references.line("");
         for (label, items) in lists(judgement) {
-            screen.prose(Rank::Events, if label == "not" { "violated models" } else { label }, &items);
+            references.paragraph(if label == "not" { "violated models" } else { label }, &items);
         }
-        screen.verbatim(Rank::Evidence, meaning, &command);
+        references.verbatim(meaning, &command);
     }
+    add_summary(&mut screen, &verdict, &lines, &references);
     screen.finish()
 }

@@ -35,7 +35,7 @@ use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
-    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Seeds, search,
+    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Searched, Seeds, search,
 };
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::world::origin::Extent;
@@ -195,9 +195,13 @@ fn search_and_print(
     let mut options = args.search_options(seeds.swarm.fixed.seed);
     // The first report shows whether this is still the last failure.
     options.reports_simulated_failures |= output.last.is_some();
-    let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
+    let searched = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
     output.progress.finish_and_clear();
-    let found = found?;
+    let Searched { found, interrupted } = searched?;
+    for (seed, summary) in interrupted {
+        print_line(args, &format!("seed {seed} was running:"))?;
+        print_text(args, &summary)?;
+    }
 
     let mut text = vec![lines::counts(findings, output.started.elapsed())];
     text.extend(lines::sometimes(findings));

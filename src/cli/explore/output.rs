@@ -14,6 +14,7 @@ use super::print::screen;
 use super::summary::{Stage, SummaryFile};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::further_tests::command_for;
+use crate::cli::job::last;
 use crate::cli::job::program::Program;
 use crate::cli::job::recorded::RecordedTest;
 use crate::cli::job::search::Search;
@@ -37,9 +38,6 @@ use crate::workbench::world::plan::Plan;
 ///
 /// The file is also written at the start, at each new kind of failure, and at the end.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Rows above the summary of a test that is not reduced, for the lines that say why.
-const PREFACE_ROWS: usize = 4;
 
 /// Whether a test is that of a seed, or the result of a reduction.
 #[derive(Clone, Copy)]
@@ -132,11 +130,10 @@ impl<'a> Output<'a> {
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
     pub(super) fn report(&self, run: &Run, size: Size<'_>) -> io::Result<(References, Text)> {
-        let screen = screen(self.args).map(|screen| screen.clone().with_rows(screen.rows() - PREFACE_ROWS));
-        self.report_on(screen, run, size)
+        self.report_on(screen(self.args), run, size)
     }
 
-    /// Like [`report`](Self::report). With a screen, the summary is short and follows the parts of that screen.
+    /// Like [`report`](Self::report). With a screen, the summary is short and follows the text of that screen.
     pub(super) fn report_on(
         &self,
         screen: Option<Screen>,
@@ -151,7 +148,7 @@ impl<'a> Output<'a> {
         run.copy_logs(&folder.join("node-logs"))?;
         let mut outcome = Outcome::of(&report);
         outcome.subject = Some(self.program.record());
-        if let (Some(last), Size::Original) = (self.last, size) {
+        if let (Some(last), Size::Original, None) = (self.last, size, report.cut_short) {
             let is_other = last.finding().is_some_and(|name| outcome.finding.as_deref() != Some(name));
             let is_other = is_other || outcome.verdict != Status::Invalid || run.world.history().is_empty();
             self.has_other_failure.store(is_other, Ordering::Relaxed);
@@ -177,8 +174,16 @@ impl<'a> Output<'a> {
         }
 
         let program = self.program.own.command();
-        let summary =
-            Summary { outcome: &outcome, folder: Some(&folder), program: &program, is_repeatable: true };
+        // A later report can still replace a first one as the last failure.
+        let is_final = !self.args.keep_going && !matches!(size, Size::Original);
+        let is_last_failure = screen.is_some() && is_final && last::repeats(&folder, self.store, self.line);
+        let summary = Summary {
+            outcome: &outcome,
+            folder: Some(&folder),
+            program: &program,
+            is_repeatable: true,
+            is_last_failure,
+        };
         let summary = screen.map_or_else(
             || summary.full(),
             |mut screen| {

@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 
 use crate::cli::job::search_args::ExploreArgs;
-use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::screen::Screen;
 use crate::cli::print::summary::{REPEAT, REPORT};
 use crate::cli::print::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::print::text::Text;
@@ -24,7 +24,7 @@ pub(super) fn print_lines(args: &ExploreArgs, lines: &[impl AsRef<str>]) -> io::
     for line in lines {
         match line.strip_prefix("    ") {
             Some(rest) if rest.starts_with(REPEAT) || rest.starts_with(REPORT) => {
-                screen.verbatim(Rank::Always, "", &line[2..]);
+                screen.verbatim("", &line[2..]);
             }
             _ => screen.line(line),
         }

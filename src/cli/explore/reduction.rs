@@ -7,7 +7,7 @@ use super::output::{Output, Size};
 use super::print::{print_line, print_text, screen};
 use super::{interrupted, regressions, steps};
 use crate::cli::print::progress::with_progress_lines;
-use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::screen::Screen;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;
@@ -18,9 +18,6 @@ use crate::workbench::world::plan::Plan;
 
 /// Maximum number of remaining faults that are listed.
 const LISTED_MAX: usize = 10;
-
-/// The same on a terminal, for a test that has too many steps.
-const BRIEF_LISTED_MAX: usize = 3;
 
 const NOT_REPEATABLE: &str =
     "two runs of this test differ, so it can pass when it is repeated: see --check-determinism";
@@ -65,12 +62,14 @@ pub(super) fn reduce_and_print(
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
-                screen.group(Rank::Always, output.drawn_latency(&shrunk.plan), 1);
+                if let Some(latency) = output.drawn_latency(&shrunk.plan) {
+                    screen.item(&latency);
+                }
                 if let Some(note) = note {
                     screen.paragraph("note", note);
                 }
                 if let Some(file) = saved {
-                    screen.verbatim(Rank::Always, "saved", &file);
+                    screen.verbatim("saved", &file);
                 }
             } else {
                 print_text(args, &describe(&failure.plan, &shrunk, took))?;
@@ -134,14 +133,9 @@ fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
         )
     });
 
-    if let Some(steps) = steps::lines(run) {
-        screen.group(Rank::Steps, steps, 1);
-    } else if faults_left <= BRIEF_LISTED_MAX {
-        screen.group(
-            Rank::Steps,
-            shrunk.plan.settings.planned_faults.iter().map(|fault| format!("fault: {fault}")),
-            1,
-        );
+    let faults = || list_faults(&shrunk.plan).map(|fault| format!("fault: {fault}")).collect();
+    for step in steps::lines(run).unwrap_or_else(faults) {
+        screen.item(&step);
     }
 }
 
@@ -179,10 +173,15 @@ fn remaining_faults(shrunk: &Shrunk) -> Vec<String> {
         "  these faults remain, and the test may fail with fewer:"
     };
 
-    let mut lines = vec![heading.to_owned()];
-    lines.extend(faults.iter().take(LISTED_MAX).map(|fault| format!("    {fault}")));
-    if faults.len() > LISTED_MAX {
-        lines.push(format!("    and {} more in plan.json", faults.len() - LISTED_MAX));
-    }
-    lines
+    [heading.to_owned()]
+        .into_iter()
+        .chain(list_faults(&shrunk.plan).map(|fault| format!("    {fault}")))
+        .collect()
+}
+
+fn list_faults(plan: &Plan) -> impl Iterator<Item = String> {
+    let faults = &plan.settings.planned_faults;
+    let others = faults.len().checked_sub(LISTED_MAX).filter(|&count| count > 0);
+    let listed = faults.iter().take(LISTED_MAX).map(ToString::to_string);
+    listed.chain(others.map(|count| format!("and {count} more in plan.json")))
 }

@@ -14,11 +14,8 @@ use crate::workbench::world::plan::Plan;
 /// Maximum steps of a small test.
 const STEPS_MAX: usize = 8;
 
-/// Maximum characters of a request.
-const REQUEST_MAX: usize = 24;
-
-/// Maximum characters of an operation that leave room for its time and its mark in a row of 80.
-const MARKED_MAX: usize = 54;
+/// Maximum characters of an operation, or of the body of a message.
+const TEXT_MAX: usize = 200;
 
 /// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
 pub(super) fn size(plan: &Plan) -> String {
@@ -46,9 +43,9 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
     let offending = results.offending(world.history());
     let marks: Vec<_> = offending.into_iter().zip(["wrong", "evidence"]).collect();
     for (index, invocation) in world.history().iter().enumerate() {
-        let operation = || describe(invocation, world.workload());
+        let operation = || beginning(&describe(invocation, world.workload()), TEXT_MAX).into_owned();
         let step = match marks.iter().find(|(marked, _)| *marked == index) {
-            Some((_, mark)) => format!("{}  <- {mark}", beginning(&operation(), MARKED_MAX)),
+            Some((_, mark)) => format!("{}  <- {mark}", operation()),
             None if invocation.is_final || invocation.is_probe => continue,
             None => operation(),
         };
@@ -58,7 +55,8 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
     let messages = results.why.first().map_or(&[][..], |why| &why.messages);
     let dropped = world.journal().entries().iter().filter(|entry| entry.dropped.is_some());
     for entry in dropped.filter(|entry| entry.received.is_empty() && messages.contains(&entry.id)) {
-        steps.push((entry.sent, format!("{} -> {}: dropped {}", entry.src, entry.dest, entry.body)));
+        let body = beginning(&entry.body, TEXT_MAX);
+        steps.push((entry.sent, format!("{} -> {}: dropped {body}", entry.src, entry.dest)));
     }
 
     if steps.len() > STEPS_MAX {
@@ -85,5 +83,5 @@ fn describe(invocation: &Invocation, workload: &dyn Workload) -> String {
         Outcome::Silence { .. } => "no response".to_owned(),
     };
     let phase = if *is_final { "final " } else { "" };
-    format!("n{node}: {phase}{} => {result}", beginning(&operation.to_string(), REQUEST_MAX))
+    format!("n{node}: {phase}{operation} => {result}")
 }

@@ -12,6 +12,7 @@ use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::Store;
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
 use crate::workbench::program;
 use crate::workbench::report::origin::of_outcome;
@@ -82,6 +83,18 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
+}
+
+/// Whether `test --last` without further flags repeats the test of a report, with the same nodes.
+pub(in crate::cli) fn repeats(report: &Path, store: &Store, line: &CommandLine<'_>) -> bool {
+    if !line.project.selects_nodes {
+        return false;
+    }
+    // The report of a repetition does not become the last failure.
+    if line.typed == ["test", "--last"] {
+        return true;
+    }
+    matches!(Failure::newest(&store.path, Err), Ok(Some(Failure::Test(newest))) if newest == report)
 }
 
 /// Returns the report of the last failure, and the flag of its task if the report lacks that.

@@ -6,7 +6,7 @@ pub(super) mod faults;
 mod flag_lists;
 pub(super) mod flags;
 pub(super) mod further_tests;
-mod last;
+pub(super) mod last;
 mod nodes;
 pub(super) mod options;
 pub(super) mod own_node;

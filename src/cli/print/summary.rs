@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::screen::{Rank, Screen};
+use super::screen::Screen;
 use super::shell::quoted;
 use super::text::Text;
 use crate::workbench::checker::Verdict;
@@ -17,17 +17,8 @@ pub(in crate::cli) const REPORT: &str = "report";
 
 const STDERR: &str = "last lines of its stderr";
 
-/// Lines of stderr below an error that is already named. In Python they are its frame, its source line and its text.
-const TRACE_MAX: usize = 4;
-
-/// Lines of stderr if no error was recognized in them.
-const STDERR_MAX: usize = 8;
-
-/// Maximum rows of a finding without an example and a cause, which has all the facts itself.
-const ALONE_ROWS_MAX: usize = 10;
-
-/// Maximum rows for the way of a value.
-const HOPS_MAX: usize = 4;
+/// Rows that a command can print after a summary: the last line, the failure of a task, or a total.
+const FOLLOWING_ROWS: usize = 4;
 
 /// An outcome, and where to learn more about it.
 pub(in crate::cli) struct Summary<'a> {
@@ -38,29 +29,31 @@ pub(in crate::cli) struct Summary<'a> {
     pub(in crate::cli) program: &'a str,
     /// Whether the command of the outcome gives the same test again.
     pub(in crate::cli) is_repeatable: bool,
+    /// Whether `test --last` without further flags repeats the test.
+    pub(in crate::cli) is_last_failure: bool,
 }
 
 impl Summary<'_> {
     /// Adds the short summary to a screen.
     pub(in crate::cli) fn add_to(&self, screen: &mut Screen) {
         let (before, verdict, word) = self.verdict();
-        screen.verdict(&before, verdict, &word, "");
-        add_lines(screen, &self.outcome.lines);
-        if self.outcome.verdict != Status::Valid {
-            screen.blank_line(Rank::Detail);
-        }
+        let mut heading = screen.blank();
+        heading.verdict(&before, verdict, &word, "");
 
-        // Without a next step, only this command leads to the usual causes.
-        let meaning =
-            if self.outcome.lines.first(Kind::Help).is_some() { Rank::Evidence } else { Rank::Example };
-        let ranks = [meaning, Rank::Events, Rank::Always, Rank::Always];
-        for (rank, reference) in
-            ranks.into_iter().zip([self.meaning(), self.events(), self.repeat(), self.page()])
+        let mut repeat = self.repeat();
+        if let Some((_, command)) = &mut repeat
+            && self.is_last_failure
         {
-            if let Some((label, text)) = reference {
-                screen.verbatim(rank, label, &text);
-            }
+            *command = format!("{} test --last", self.program);
         }
+        let mut references = screen.blank();
+        if self.outcome.verdict != Status::Valid {
+            references.line("");
+        }
+        for (label, text) in [self.meaning(), self.events(), repeat, self.page()].into_iter().flatten() {
+            references.verbatim(label, &text);
+        }
+        add_summary(screen, &heading, &self.outcome.lines, &references);
     }
 
     /// Returns the full summary, for pipes and `--verbose`.
@@ -133,53 +126,134 @@ pub(in crate::cli) fn full_lines(lines: &Lines) -> Text {
     text
 }
 
-fn add_hops(screen: &mut Screen, lines: &Lines) {
-    let mut hops: Vec<_> = lines.of_kind(Kind::Hop).map(|hop| format!("  {}", hop.text)).collect();
-    if hops.len() > HOPS_MAX {
-        let others = hops.split_off(HOPS_MAX - 1).len();
-        hops.push(format!("  and {others} more hops, which --verbose lists"));
-    }
-    screen.group(Rank::Steps, hops, 1);
-}
-
-/// Adds the lines of a short summary. Without a finding, they qualify a valid verdict, so none of them is left out.
-pub(in crate::cli) fn add_lines(screen: &mut Screen, lines: &Lines) {
-    let texts = |kind| lines.of_kind(kind).map(Line::short);
+/// Adds a short summary: the evidence, and then the `verdict`, the finding, the next step and the `references`.
+///
+/// The explanation follows the finding. If it would move the verdict off the last screen, it begins the evidence instead.
+pub(in crate::cli) fn add_summary(screen: &mut Screen, verdict: &Screen, lines: &Lines, references: &Screen) {
     let Some(finding) = lines.first(Kind::Finding) else {
-        texts(Kind::Overview).chain(texts(Kind::Total)).for_each(|total| screen.figure(total));
-        texts(Kind::Cause).for_each(|cause| screen.paragraph("why", cause));
-        add_hops(screen, lines);
-        return texts(Kind::Note).for_each(|note| screen.paragraph("note", note));
+        screen.append(verdict);
+        add_remarks(screen, lines);
+        return screen.append(references);
     };
 
-    let mut causes = texts(Kind::Mistake).chain(texts(Kind::Cause)).peekable();
-    let is_alone = lines.first(Kind::Example).or(causes.peek().copied()).is_none();
-    screen.finding(finding, is_alone.then_some(ALONE_ROWS_MAX));
-    for (number, example) in texts(Kind::Example).enumerate() {
-        screen.example(if number == 0 { Rank::Example } else { Rank::Evidence }, example);
-    }
-    texts(Kind::Logged).for_each(|error| screen.prose(Rank::Cause, "note", error));
-    for (number, cause) in causes.enumerate() {
-        screen.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
-    }
+    let mut explanation = screen.blank();
+    add_explanation(&mut explanation, lines);
+    let conclusion_with = |explanation: &Screen| {
+        let mut conclusion = verdict.clone();
+        conclusion.paragraph("", finding);
+        conclusion.append(explanation);
+        short_texts(lines, Kind::Help).for_each(|help| conclusion.paragraph("help", help));
+        conclusion.append(references);
+        conclusion
+    };
 
-    screen.lists(
-        Rank::Calls,
-        lines
-            .of_operations()
-            .map(|operation| (operation[0].short(), operation[1..].iter().map(Line::short).collect())),
-    );
-    add_hops(screen, lines);
+    let mut evidence = screen.blank();
+    let mut conclusion = conclusion_with(&explanation);
+    if explanation.height() > 0 && conclusion.height() + FOLLOWING_ROWS > screen.rows() {
+        evidence.paragraph("", finding);
+        evidence.append(&explanation);
+        conclusion = conclusion_with(&screen.blank());
+    }
+    add_evidence(&mut evidence, lines);
+    screen.append(&evidence);
+    screen.append(&conclusion);
+}
+
+fn short_texts(lines: &Lines, kind: Kind) -> impl Iterator<Item = &str> {
+    lines.of_kind(kind).map(Line::short)
+}
+
+/// Adds the lines that qualify a valid verdict.
+fn add_remarks(screen: &mut Screen, lines: &Lines) {
+    let texts = |kind| short_texts(lines, kind);
+    texts(Kind::Overview).chain(texts(Kind::Total)).for_each(|total| screen.figure(total));
+    texts(Kind::Cause).for_each(|cause| screen.paragraph("why", cause));
+    texts(Kind::Hop).for_each(|hop| screen.item(&format!("  {hop}")));
+    texts(Kind::Note).for_each(|note| screen.paragraph("note", note));
+}
+
+/// Adds the examples of a finding, its causes and its notes.
+fn add_explanation(screen: &mut Screen, lines: &Lines) {
+    let texts = |kind| short_texts(lines, kind);
+    texts(Kind::Example).for_each(|example| screen.example(example));
+    texts(Kind::Logged).for_each(|error| screen.paragraph("note", error));
+    texts(Kind::Mistake).chain(texts(Kind::Cause)).for_each(|cause| screen.paragraph("why", cause));
+    texts(Kind::Hop).for_each(|hop| screen.item(&format!("  {hop}")));
     texts(Kind::Overview).for_each(|total| screen.figure(total));
     // The other lines of an experiment have its first difference, which is often a correct reaction.
-    screen.group(Rank::Steps, texts(Kind::Experiment).take(1).map(str::to_owned), 2);
-    let stderr: Vec<_> = texts(Kind::Stderr).collect();
-    let is_explained = lines.first(Kind::Mistake).or(lines.first(Kind::Logged)).is_some();
-    let shown = stderr.len().min(if is_explained { TRACE_MAX } else { STDERR_MAX });
-    screen.excerpt(Rank::Evidence, STDERR, &stderr[stderr.len() - shown..]);
-    let moment = lines.first(Kind::Moment).unwrap_or_default();
-    screen.excerpt(Rank::Detail, moment, &texts(Kind::State).collect::<Vec<_>>());
+    texts(Kind::Experiment).take(1).for_each(|result| screen.paragraph("", result));
+    texts(Kind::Note).for_each(|note| screen.paragraph("note", note));
+}
 
-    texts(Kind::Note).for_each(|note| screen.prose(Rank::Evidence, "note", note));
-    texts(Kind::Help).for_each(|help| screen.prose(Rank::Always, "help", help));
+/// Adds the states of the nodes, the stderr of a failed node, and the messages of operations, those of the wrong one last.
+fn add_evidence(screen: &mut Screen, lines: &Lines) {
+    let texts = |kind| short_texts(lines, kind);
+    texts(Kind::Moment).for_each(|moment| screen.item(&format!("{moment}:")));
+    texts(Kind::State).for_each(|state| screen.item(&format!("  {state}")));
+
+    if lines.first(Kind::Stderr).is_some() {
+        screen.item(&format!("{STDERR}:"));
+    }
+    texts(Kind::Stderr).for_each(|line| screen.verbatim("", &format!("  {}", line.replace('\t', "    "))));
+
+    let mut operations: Vec<_> = lines.of_operations().collect();
+    operations.sort_by_key(|operation| operation[0].is_wrong);
+    for operation in operations {
+        screen.item(&format!("{}:", operation[0].short()));
+        operation[1..].iter().for_each(|call| screen.item(call.short()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(lines: &Lines) -> Vec<String> {
+        let mut screen = Screen::new(80, 24);
+        let (mut verdict, mut references) = (screen.blank(), screen.blank());
+        verdict.verdict("echo: ", Verdict::Invalid, "INVALID", "");
+        references.verbatim(REPEAT, &"--flag ".repeat(20));
+        add_summary(&mut screen, &verdict, lines, &references);
+
+        let text = String::from_utf8(screen.finish().as_bytes().to_vec()).unwrap();
+        anstream::adapter::strip_str(&text).to_string().lines().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn texts_of_any_length_stay_whole_and_leave_the_verdict_on_the_last_screen() {
+        for word in ["word ", "x", "値", "`a b` ", "\n\u{1b}[2J "] {
+            let long = word.repeat(2_000) + "end";
+            let mut lines = Lines::default();
+            lines.add(Kind::Finding, ["the finding"]);
+            for kind in [Kind::Example, Kind::Cause, Kind::Note, Kind::Stderr] {
+                lines.add(kind, [&long; 9]);
+            }
+
+            let rows = rows(&lines);
+            assert_eq!(rows.iter().filter(|row| row.ends_with("end")).count(), 36);
+            let command = format!("  repeat with: {}", "--flag ".repeat(20));
+            assert_eq!(rows[rows.len() - 3..], ["echo: INVALID", "  the finding", &command]);
+        }
+    }
+
+    #[test]
+    fn the_wrong_operation_is_directly_above_the_verdict() {
+        let mut lines = Lines::default();
+        lines.add(Kind::Finding, ["the finding"]);
+        lines.add(Kind::Cause, ["a\tcause"]);
+        for (title, is_wrong) in [("wrong", true), ("later", false)] {
+            lines.0.push(Line::of_operation(title.to_owned(), is_wrong));
+            lines.add(Kind::Call, ["  call"]);
+        }
+        let expected = [
+            "  later:",
+            "    call",
+            "  wrong:",
+            "    call",
+            "echo: INVALID",
+            "  the finding",
+            r"  why: a\tcause",
+        ];
+        assert_eq!(rows(&lines)[..7], expected);
+    }
 }

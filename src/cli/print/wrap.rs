@@ -38,16 +38,17 @@ fn is_before_unit(text: &str, space: usize) -> bool {
     text[..space].ends_with(|c: char| c.is_ascii_digit()) && UNITS.contains(&word)
 }
 
-/// Returns the text if it fits, or else a start of it that fits with an ellipsis. `length_max` bounds the search.
+/// Returns the text if it fits into these columns, or else a start of it that fits with an ellipsis.
 ///
 /// The start ends after a clause if that keeps a third of it, or else after a word if that keeps two thirds.
-pub(in crate::cli) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bool) -> String {
+pub(in crate::cli) fn shortened(text: &str, columns: usize) -> String {
+    let fits = |text: &str| width(text) <= columns;
     if fits(text) {
         return text.to_owned();
     }
 
     let start = |end: usize| format!("{} …", &text[..end]);
-    let ends: Vec<_> = text.char_indices().map(|(index, _)| index).take(length_max).collect();
+    let ends: Vec<_> = text.char_indices().map(|(index, _)| index).take(columns).collect();
     let longest = ends.into_iter().rev().find(|&end| fits(&start(end))).unwrap_or(0);
 
     let words: Vec<_> =
@@ -84,12 +85,11 @@ mod tests {
 
     #[test]
     fn a_long_text_ends_after_a_clause_or_a_word() {
-        let within = |text, columns| shortened(text, columns, |text| width(text) <= columns);
-        assert_eq!(within("it fits", 7), "it fits");
-        assert_eq!(within("the first clause; the second clause", 30), "the first clause; …");
-        assert_eq!(within("the case no. 1 is too long", 20), "the case no. 1 is …");
-        assert_eq!(within("a; many more words follow", 16), "a; many more …");
-        assert_eq!(within("dropped {abcdefghijklmnop}", 20), "dropped {abcdefghi …");
-        assert_eq!(within("a ééééééééééééééééééé", 12), "a éééééééé …");
+        assert_eq!(shortened("it fits", 7), "it fits");
+        assert_eq!(shortened("the first clause; the second clause", 30), "the first clause; …");
+        assert_eq!(shortened("the case no. 1 is too long", 20), "the case no. 1 is …");
+        assert_eq!(shortened("a; many more words follow", 16), "a; many more …");
+        assert_eq!(shortened("dropped {abcdefghijklmnop}", 20), "dropped {abcdefghi …");
+        assert_eq!(shortened("a ééééééééééééééééééé", 12), "a éééééééé …");
     }
 }

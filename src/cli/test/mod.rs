@@ -114,6 +114,7 @@ fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
 
 /// Runs each plan, also after a failure, and returns the worst exit status.
 fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result<u8> {
+    runner.goes_on_after_failure = jobs.len() > 1;
     let mut statuses = Vec::new();
     let mut failed = Vec::new();
     for (file, job) in jobs {

@@ -11,11 +11,12 @@ use super::seeds;
 use super::trial::{Judged, Trial};
 use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::last;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
 use crate::cli::print::junit;
-use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::screen::Screen;
 use crate::cli::print::summary::Summary;
 use crate::cli::print::terminal::{NO_VERDICT, print, print_error, print_note, print_styled, verdict_status};
 use crate::cli::print::text::Text;
@@ -45,6 +46,8 @@ pub(super) struct Runner<'a> {
     pub(super) cases: Vec<Case>,
     /// The gaps of each passed test that has some.
     pub(super) gaps: Vec<Gaps>,
+    /// Whether a later failure can replace the last one, as in a folder of plans.
+    pub(super) goes_on_after_failure: bool,
     so_far: SoFar,
 }
 
@@ -72,7 +75,15 @@ struct Ended {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(args: &'a TestArgs, line: &'a CommandLine<'a>, store: &'a Store) -> Self {
-        Self { args, line, store, cases: Vec::new(), gaps: Vec::new(), so_far: SoFar::default() }
+        Self {
+            args,
+            line,
+            store,
+            cases: Vec::new(),
+            gaps: Vec::new(),
+            goes_on_after_failure: false,
+            so_far: SoFar::default(),
+        }
     }
 
     /// Runs tests until one does not pass, and returns the last exit status.
@@ -387,12 +398,14 @@ impl<'a> Runner<'a> {
         last_lines: &[String],
     ) -> Text {
         let program = job.program.own.command();
-        let summary = Summary { outcome, folder, program: &program, is_repeatable: job.program.is_virtual };
+        let is_repeatable = job.program.is_virtual;
+        let is_last_failure = folder.is_some_and(|folder| self.is_last_failure(outcome, folder));
+        let summary = Summary { outcome, folder, program: &program, is_repeatable, is_last_failure };
 
         let mut text = if let Some(mut screen) = self.screen() {
             summary.add_to(&mut screen);
             if !last_lines.is_empty() {
-                screen.blank_line(Rank::Always);
+                screen.line("");
             }
             for line in last_lines {
                 screen.line(line);
@@ -421,6 +434,14 @@ impl<'a> Runner<'a> {
         text
     }
 
+    /// Whether the short summary of a test can name `test --last`.
+    fn is_last_failure(&self, outcome: &Outcome, folder: &Path) -> bool {
+        self.screen().is_some()
+            && !outcome.is_passed()
+            && !self.goes_on_after_failure
+            && last::repeats(folder, self.store, self.line)
+    }
+
     /// Returns the lines that are printed before `count` tests.
     fn heading(&self, job: &Job<'_>, seed: u64, count: u64) -> Text {
         let settings = &job.plan.settings;
@@ -442,7 +463,8 @@ impl<'a> Runner<'a> {
     fn show_notes(&self, outcome: &Outcome) -> io::Result<bool> {
         let mut screen = self.screen().unwrap_or_else(Screen::unlimited);
         outcome.lines.of_kind(Kind::Note).for_each(|note| screen.paragraph("note", note.short()));
-        self.show(&screen.finish()).map(|()| screen.height() > 0)
+        let has_notes = screen.height() > 0;
+        self.show(&screen.finish()).map(|()| has_notes)
     }
 
     fn case(&self, job: &Job<'_>, ended: &Ended, took: Duration) -> Case {

@@ -18,7 +18,7 @@ use self::build::Build;
 use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
-use super::flags::{Flags, one_line};
+use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
@@ -39,6 +39,8 @@ pub(super) struct Project {
     pub(super) skips_build: bool,
     /// Whether a key applies.
     pub(super) is_used: bool,
+    /// Whether the file alone selects the nodes, a workload program and the store, as it does for the next command.
+    pub(super) selects_nodes: bool,
     /// The key `sim = true`, if it applies to the program of the file.
     sim: Option<Entry>,
 }
@@ -113,8 +115,11 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     warnings.extend(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
     let is_used = !entries.is_empty();
     let has_program = find(&entries, "bin").is_some();
+    let selects_nodes = has_program
+        && given.flags.only(&["--store", POSITIONAL, NODE_ARGS]).is_empty()
+        && given.flags.workload_program().is_none();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, warnings, skips_build, is_used, sim }))
+    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, sim }))
 }
 
 /// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.

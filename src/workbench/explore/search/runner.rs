@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::starts::{REACHES_MACHINE, Sharing};
-use crate::workbench::driver::processes::Ending;
+use crate::workbench::driver::processes::{Ending, interrupted};
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::driver::traced::Originals;
 use crate::workbench::environment::settings::Settings;
@@ -62,6 +62,8 @@ pub(crate) struct Run {
     pub(crate) results: Results,
     /// Simulated nodes have no output.
     output: Option<ProcessOutput>,
+    /// The signal that has ended the test, as a clause.
+    interruption: Option<String>,
 }
 
 /// What the processes of a test have left.
@@ -134,7 +136,7 @@ impl<'a> Runner<'a> {
         let Subject::Simulated(simulate) = self.subject else { return None };
         plan.settings.journal_size = Settings::default().journal_size;
         let (world, results) = run_plan(plan, simulate);
-        Some(Run { world, results, output: None })
+        Some(Run { world, results, output: None, interruption: None })
     }
 
     fn run_prepared(
@@ -149,7 +151,8 @@ impl<'a> Runner<'a> {
             prepare(world);
             output.set(self.run_nodes(world, start, has_time));
         });
-        Run { world, results, output: output.take() }
+        let interruption = if world.is_abandoned() { interrupt::signal().map(interrupted) } else { None };
+        Run { world, results, output: output.take(), interruption }
     }
 
     /// Starts the processes anew if they cannot be copied.
@@ -171,6 +174,10 @@ impl<'a> Runner<'a> {
         let copied =
             copied.and_then(|copied| copied.map_err(|error| self.end_copies(&error.to_string())).ok());
         let output = copied.map_or_else(|| self.run_processes(world, Start::New, goes_on), Ok);
+        if interrupt::signal().is_some() {
+            // The report of an interrupted seed needs the stderr of its nodes.
+            return output.ok();
+        }
         output.and_then(ProcessOutput::complete).map_err(|error| self.stop(error)).ok()
     }
 
@@ -295,9 +302,15 @@ impl Run {
         self.output.as_ref().is_some_and(|output| output.start == Start::Copied)
     }
 
+    /// Whether a signal has ended the test after its start.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.interruption.is_some() && self.world.journal().clients.sent > 0
+    }
+
     /// Returns the report of this test. `program` describes its nodes.
     pub(crate) fn report<'a>(&'a self, program: &'a str) -> Report<'a> {
-        let report = Report::new(&self.world, &self.results, program);
+        let cut_short = self.interruption.as_deref();
+        let report = Report { cut_short, ..Report::new(&self.world, &self.results, program) };
         let Some(ProcessOutput { ending, .. }) = &self.output else { return report };
         Report { hints: &ending.hints, last_words: &ending.last_words, ..report }
     }
