@@ -7,8 +7,8 @@
 //! belong to it. A call to a node is left out if the caller responded within 1 ms of it without its response. All further
 //! messages are counted as "other messages", and this count alone is no cause.
 //!
-//! `events::calls` lists the messages of an operation by other rules: it includes probable owners, which cannot support a
-//! cause, and in real time it omits the calls of a busy node.
+//! The owners of the `CallIndex` cannot replace these rules. They make the first call of a request only probable while
+//! another handler sleeps, and they go on after a response that can also have released a lock.
 //!
 //! A chain is a cause only if it is irregular:
 //!
