@@ -149,6 +149,45 @@ fn an_interrupted_grade_prints_the_findings_of_its_running_test() {
 }
 
 #[test]
+fn an_interrupted_search_reports_its_running_seed() {
+    let folder = folder("running-seed");
+    let node = "import json, os, sys, time, traceback
+start = time.time()
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message['body']
+    if time.time() - start > 15:
+        try:
+            body['leader']
+        except KeyError:
+            traceback.print_exc()
+        open('looping', 'w').close()
+        while True:
+            pass
+    reply = {**body, 'type': body['type'] + '_ok', 'in_reply_to': body['msg_id']}
+    print(json.dumps({'src': message['dest'], 'dest': message['src'], 'body': reply}), flush=True)";
+    if !HAS_TRACER || python(&folder.join("node.py"), &format!("#!/usr/bin/env python3\n{node}\n")).is_none()
+    {
+        return;
+    }
+    let words =
+        "explore -w echo --node-count 1 --time-limit 20 --nemesis none --jobs 1 --seed 4 --bin ./node.py";
+    let mut search = start(messenger(&[]), &folder, words);
+    wait_for_loop(&mut search, &folder);
+    terminate(&search);
+
+    let (status, output) = finish(search);
+    assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{output}");
+    for part in
+        ["seed 4 was running", "KeyError: 'leader'", "repeat with: ", "UNKNOWN: interrupted after 0 seeds"]
+    {
+        assert!(output.contains(part), "{part}: {output}");
+    }
+    assert_eq!(json(&folder.join("store/latest/results.json"))["verdict"], "incomplete");
+    assert!(folder.join("store/latest/plan.json").exists() && !has_process(&folder));
+}
+
+#[test]
 fn a_signal_after_the_verdict_is_no_success() {
     let folder = folder("late");
     let words = "test -w echo --sim --time-limit 1 --test-count 1000000 --junit j.xml";

@@ -9,19 +9,19 @@ use crate::support::{installed, numbered_folder, python, run_in};
 
 const TEST: &str = "test --sim --seed 1 --time-limit 1 --bin ./node.py";
 
-fn with_handlers(code: &str) -> Option<PathBuf> {
+pub(super) fn with_handlers(code: &str) -> Option<PathBuf> {
     let root = numbered_folder();
     let (runtime, _) =
         include_str!("../../../src/cli/new/python/node.py").split_once("# ---- Your code").unwrap();
     python(&root.join("node.py"), &format!("{runtime}kv = Kv('lin-kv')\n{code}\nnode.run()\n")).map(|()| root)
 }
 
-fn results(report: &Path) -> Value {
+pub(super) fn results(report: &Path) -> Value {
     serde_json::from_slice(&fs::read(report.join("results.json")).unwrap()).unwrap()
 }
 
 #[track_caller]
-fn assert_in_order(output: &str, parts: &[&str]) {
+pub(super) fn assert_in_order(output: &str, parts: &[&str]) {
     parts.iter().fold(output, |rest, part| {
         rest.split_once(part).unwrap_or_else(|| panic!("no {part} in {output}")).1
     });
@@ -67,8 +67,8 @@ fn each_output_follows_a_forwarded_request_to_the_last_write_and_a_late_response
 fn a_failure_of_two_operations_shows_both_up_to_the_limit() {
     let code = "
 async def on_generate(request):
-    for _ in range(20):
-        await kv.read('next')
+    for key in range(20):
+        await kv.read(key)
     node.reply(request, {'type': 'generate_ok', 'id': 1})";
     let Some(root) = &with_handlers(code) else { return };
     run_in(root, &format!("{TEST} -w unique-ids --node-count 1"), 1);

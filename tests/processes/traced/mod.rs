@@ -35,3 +35,4 @@ pub mod system_faults;
 mod tcp;
 mod usual_mistakes;
 mod virtual_time;
+mod wrong_operation;

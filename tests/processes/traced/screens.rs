@@ -99,7 +99,7 @@ fn assert_screen(folder: &Path, name: &str, words: &str, status: i32, parts: &[&
     }
 }
 
-/// Checks that each row of a short summary is in the output for a pipe, apart from its label and from what is shortened.
+/// Checks that each row of a short summary is in the output for a pipe, apart from its label.
 #[track_caller]
 fn assert_in_full_summary(folder: &Path, words: &str, short: &str) {
     let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
@@ -109,7 +109,7 @@ fn assert_in_full_summary(folder: &Path, words: &str, short: &str) {
     for row in masked(short).lines().map(str::trim).filter(|row| !row.contains("testing ")) {
         let labels = ["why: ", "note: ", "violated models: "];
         let text = labels.into_iter().find_map(|label| row.strip_prefix(label)).unwrap_or(row);
-        assert!(text.split('…').all(|part| full.contains(part.trim())), "`{row}` is not in\n{full}");
+        assert!(full.contains(text), "`{row}` is not in\n{full}");
     }
 }
 
@@ -267,6 +267,28 @@ fn the_steps_have_both_operations_of_a_duplicate() {
     let words = "explore -w unique-ids --sim --seed 0 --jobs 1 --node-count 2 --time-limit 1 --bin ./node.py";
     let (_, output) = in_terminal(&folder, words, COLUMNS, &[("NO_COLOR", "1")]);
     assert!(output.contains("=> ok 1  <- evidence") && output.contains("=> ok 1  <- wrong"), "{output}");
+}
+
+#[test]
+fn in_a_project_a_failure_names_the_short_command_if_that_repeats_it() {
+    let Some(folder) = with_node() else { return };
+    fs::write(folder.join("messenger.toml"), "bin = './node.py'\nsim = true\n").unwrap();
+    let test = "test -w unique-ids --seed 1 --node-count 2 --time-limit 3";
+    for (words, is_short) in [
+        (test.to_owned(), true),
+        ("test --last".to_owned(), true),
+        (format!("{test} --store other"), false),
+        (format!("{test} --bin ./node.py --sim"), false),
+        (format!("{test} --verbose"), false),
+    ] {
+        let (status, output) = in_terminal(&folder, &words, COLUMNS, &[("NO_COLOR", "1")]);
+        assert!(output.contains("repeat with: "), "{words}: {output}");
+        assert_eq!(
+            (status, output.contains("repeat with: messenger test --last\n")),
+            (1, is_short),
+            "{words}"
+        );
+    }
 }
 
 #[test]

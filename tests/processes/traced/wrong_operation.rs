@@ -1,0 +1,105 @@
+//! All outputs name the same wrong operation, and agree about its messages.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::evidence::{assert_in_order, results, with_handlers};
+use crate::support::{numbered_folder, python, run_in};
+
+#[test]
+#[ignore = "slow"]
+fn the_diagram_the_cause_and_the_messages_agree_for_each_style_of_node() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), include_str!("../../nodes/styles.py")) else { return };
+    let test = "test -w echo --sim --seed 1 --node-count 2 --rate 5 --time-limit 1 --bin ./node.py";
+    let request_line =
+        |trace: &str| trace.lines().find(|line| line.contains("-> n0  echo ")).unwrap().to_owned();
+
+    for style in ["direct", "forwarded", "relayed", "one-way", "retries"] {
+        let output = run_in(root, &format!("{test} -- {style}"), 1);
+        assert!(
+            output.contains("messages of operation") && !output.contains("no response"),
+            "{style}: {output}"
+        );
+        let trace = run_in(root, "trace store/latest/journal.jsonl", 0);
+        assert!(!trace.contains("unanswered"), "{style}: {trace}");
+        let diagram = fs::read_to_string(root.join("store/latest/messages.svg")).unwrap();
+        assert!(diagram.contains("unanswered: 0"), "{style}");
+
+        let output = run_in(root, &format!("{test} -- {style} mute"), 1);
+        // A cause needs the true sender of each message, and a call or a silent node.
+        let has_cause = matches!(style, "direct" | "relayed" | "retries");
+        assert!(!has_cause || output.contains("which got no response"), "{style}: {output}");
+        assert!(!output.contains("work to n1 and got no response"), "{style}: {output}");
+        let events = run_in(root, "logs --moment", 0);
+        assert!(events.contains("(no response) echo") && !events.contains("(no response) work"), "{events}");
+        let trace = run_in(root, "trace store/latest/journal.jsonl", 0);
+        assert!(request_line(&trace).ends_with("unanswered"), "{style}: {trace}");
+        assert!(!trace.lines().any(|line| line.contains(" work ") && line.contains("unanswered")), "{trace}");
+    }
+}
+
+#[test]
+fn a_correct_response_of_the_same_instant_is_not_marked() {
+    let code = "
+waiting = []
+def on_any(request):
+    waiting.append(request)
+    if len(waiting) == 3:
+        for number, request in enumerate(waiting):
+            kind, echo = request['body']['type'], request['body'].get('echo')
+            fields = {'echo': 'wrong' if number == 2 else echo} if echo else {'id': min(number, 1)}
+            node.reply(request, {'type': kind + '_ok', **fields})
+on_echo = on_generate = on_any";
+    let Some(root) = &with_handlers(code) else { return };
+    for (workload, f, value, wrong) in
+        [("echo", "echo", json!("a"), json!([2])), ("unique-ids", "generate", json!(null), json!([2, 1]))]
+    {
+        let operation =
+            |worker| json!({"at": format!("{worker}ms"), "worker": worker, "f": f, "value": value});
+        let plan =
+            json!({"workload": workload, "nodes": 1, "workers": 3, "operations": ([0, 1, 2].map(operation))});
+        fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+        run_in(root, "test --sim --plan plan.json --bin ./node.py", 1);
+        assert_eq!(results(&root.join("store/latest"))["wrong_operations"], wrong, "{workload}");
+    }
+}
+
+#[test]
+fn a_cause_hides_no_call() {
+    let code = "
+async def on_add(request):
+    await kv.write('sum', await kv.read('sum', 0) + request['body']['delta'])
+    node.reply(request, {'type': 'add_ok'})
+async def on_read(request):
+    node.reply(request, {'type': 'read_ok', 'value': await kv.read('sum', 0)})";
+    let Some(root) = &with_handlers(code) else { return };
+    let test = "test -w g-counter --sim --seed 1 --node-count 2 --rate 50 --latency 10 --time-limit 1";
+    let output = run_in(root, &format!("{test} --bin ./node.py"), 1);
+    assert_in_order(&output, &["why: a lost update", "messages of operation", r#"read key="sum""#, "help: "]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_request_that_never_ends_shows_its_folded_calls() {
+    const ADVICE: &str = "test in real time";
+    for (call, folded, has_advice) in [
+        ("kv.cas('n', 1, 2)", r#" times) cas key="n" from=1 to=2"#, false),
+        ("kv.read('n')", r#" times) read key="n""#, true),
+    ] {
+        let code = format!(
+            "
+async def on_echo(request):
+    await kv.write('n', 0)
+    while not await {call}:
+        pass"
+        );
+        let Some(root) = &with_handlers(&code) else { return };
+        let test = "test -w echo --sim --seed 1 --node-count 1 --concurrency 3 --rate 50 --bin ./node.py";
+        let output = run_in(root, test, 2);
+        assert_in_order(&output, &["messages of operation", "(no response) echo", folded]);
+        assert_eq!(output.contains(ADVICE), has_advice, "{output}");
+        assert_eq!(results(&root.join("store/latest"))["wrong_operations"].as_array().unwrap().len(), 1);
+    }
+}
