@@ -1,4 +1,4 @@
-//! Prints a failure whose reduction a signal has ended.
+//! Prints a test, or the reduction of a failure, that a signal has ended.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
@@ -10,9 +10,20 @@ use super::steps::size;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;
-use crate::workbench::explore::search::{Failures, Runner};
+use crate::workbench::explore::search::{Failures, Observer as _, PREPARATION_SEED, Run, Runner};
 use crate::workbench::text::format::with_path;
 use crate::workbench::world::plan::Plan;
+
+/// Writes the report of a test, and prints its summary.
+pub(super) fn print_test(output: &Output<'_>, run: &Run) {
+    let mut text = Text::from_line(match run.world.settings().seed {
+        PREPARATION_SEED => "a test before the seeds was running:".to_owned(),
+        seed => format!("seed {seed} was running:"),
+    });
+    text.append(&output.write_report(run).1);
+    // The search fails anyway, and its last lines report an output that cannot be written.
+    let _ = output.progress.suspend(|| print_text(output.args, &text));
+}
 
 /// Prints the failure as its seed has shown it, and saves the `smallest` plan. No process runs, because that can take long.
 pub(super) fn print_failure(

@@ -35,7 +35,7 @@ use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
-    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Searched, Seeds, search,
+    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Seeds, search,
 };
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::world::origin::Extent;
@@ -149,6 +149,7 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     print_line(args, &format!("{heading}; seeds from {first_seed}"))?;
     let mut runner = Runner::new(&output.subject, &store.path);
     runner.on_long_test = Box::new(|world| output.show_long_test(world));
+    runner.on_interrupted = Box::new(|run| interrupted::print_test(output, run));
 
     let give_up = || {
         let seed = interrupt::running_seeds().pop().filter(|_| program.driver() == Driver::Simulated)?;
@@ -195,13 +196,9 @@ fn search_and_print(
     let mut options = args.search_options(seeds.swarm.fixed.seed);
     // The first report shows whether this is still the last failure.
     options.reports_simulated_failures |= output.last.is_some();
-    let searched = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
+    let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
     output.progress.finish_and_clear();
-    let Searched { found, interrupted } = searched?;
-    for (seed, summary) in interrupted {
-        print_line(args, &format!("seed {seed} was running:"))?;
-        print_text(args, &summary)?;
-    }
+    let found = found?;
 
     let mut text = vec![lines::counts(findings, output.started.elapsed())];
     text.extend(lines::sometimes(findings));

@@ -226,10 +226,12 @@ impl Journal {
         let mut parser = Parser::new();
         let mut line = Vec::new();
 
-        // The response to one of these requests may be among the next messages.
-        let with_next = self.entries.iter().skip(range.start).take(2 * range.len());
+        // A response can be among the next messages. Later responses to clients show which messages are one-way.
+        let rest = self.entries.get(range.start..).unwrap_or_default();
+        let (with_next, later) = rest.split_at(rest.len().min(2 * range.len()));
+        let to_clients = later.iter().filter(|entry| entry.dest.is_client()).take(range.len());
         let mut transfers: Vec<Transfer> =
-            with_next.map(|entry| entry.transfer(&mut parser, &mut line)).collect();
+            with_next.iter().chain(to_clients).map(|entry| entry.transfer(&mut parser, &mut line)).collect();
         mark_unanswered(&mut transfers);
         transfers.truncate(range.len());
         transfers

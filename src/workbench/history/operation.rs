@@ -171,7 +171,7 @@ impl Invocation {
 
 /// Finds the indexes of the responses that a checker has listed. Each index is returned once.
 ///
-/// The workloads of users pass parts of their histories to the same checkers, so a checker cannot know an index.
+/// The workloads of users pass parts of their histories to the same checkers, so a position in the input of a checker is no index.
 pub(crate) struct WrongResponses<'a> {
     history: &'a [Invocation],
     taken: HashSet<usize>,
@@ -182,7 +182,7 @@ impl<'a> WrongResponses<'a> {
         Self { history, taken: HashSet::new() }
     }
 
-    /// A node can send several responses at one instant. Of these, returns one that `is_wrong`.
+    /// Returns the operation with a response at this place. Of several, prefers one that `is_wrong`.
     pub(crate) fn take(&mut self, place: Place, is_wrong: impl Fn(&Invocation) -> bool) -> Option<usize> {
         let simultaneous = (0..self.history.len())
             .filter(|index| self.history[*index].answered() == place && !self.taken.contains(index));

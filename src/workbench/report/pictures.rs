@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::finished::Report;
 use super::over_time;
+use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, thousands};
 use crate::workbench::trace::svg::highlighted_diagram;
@@ -53,10 +54,20 @@ fn draw_messages(report: &Report<'_>) -> Option<Picture> {
     let journal = report.world.journal();
     let sent = usize::try_from(journal.clients.sent + journal.servers.sent).unwrap_or(usize::MAX);
     let highlighted = request.filter(|index| range.contains(index)).map(|index| index - range.start);
+    let mut transfers = journal.transfers(range.clone());
+    if report.results.verdict != Verdict::Valid {
+        // The index has the whole journal, so the diagram agrees with the summary.
+        let index = report.results.call_index(report.world);
+        for (transfer, message) in transfers.iter_mut().zip(range.clone()) {
+            let is_answered =
+                index.response(message).is_some_and(|response| !journal.entries()[response].is_lost());
+            transfer.unanswered = index.is_call(message) && !is_answered;
+        }
+    }
     Some(Picture {
         file: "messages.svg".to_owned(),
         caption: format!("{} of {}, {description}", counted(range.len(), "message"), thousands(sent)),
-        svg: highlighted_diagram(&journal.transfers(range), highlighted),
+        svg: highlighted_diagram(&transfers, highlighted),
     })
 }
 

@@ -86,28 +86,47 @@ pub(crate) struct Pair {
     pub(crate) request: Option<usize>,
 }
 
+/// The requests with one key. A retry can have the same `msg_id`.
+#[derive(Default)]
+struct Attempts {
+    latest: usize,
+    /// Those that were sent after the last response that has arrived.
+    open: Vec<usize>,
+    /// The last response, and the number of open requests before it.
+    response: Option<(usize, usize)>,
+}
+
 /// Returns the pair of each message. The messages are in the order of their sending.
 pub(crate) fn pair<P: Party>(messages: &[Envelope<'_, P>]) -> Vec<Pair> {
     let mut pairs = vec![Pair::default(); messages.len()];
-    let mut latest = BTreeMap::new();
-    // A retry can have the same `msg_id`.
-    let mut open = BTreeMap::<_, Vec<usize>>::new();
+    let mut attempts = BTreeMap::<_, Attempts>::new();
 
     for (index, message) in messages.iter().enumerate() {
         if let Some(key) = CallKey::of_response(message.src, message.dest, message.in_reply_to) {
-            pairs[index].request = latest.get(&key).copied();
-            for &call in open.get(&key).into_iter().flatten() {
-                pairs[call].response = Some(index);
-            }
+            let Some(attempts) = attempts.get_mut(&key) else { continue };
+            pairs[index].request = Some(attempts.latest);
+            attempts.response = Some((index, attempts.open.len()));
             if message.arrived.is_some() {
-                open.remove(&key);
+                attempts.open.drain(..).for_each(|call| pairs[call].response = Some(index));
             }
         } else if let Some(key) = CallKey::of_request(message.src, message.dest, message.msg_id) {
-            latest.insert(key, index);
+            let attempts = attempts.entry(key).or_default();
+            attempts.latest = index;
             if message.msg_id.is_some() {
-                pairs[index].is_call = true;
-                open.entry(key).or_default().push(index);
+                attempts.open.push(index);
+                // A response that is still in transit also ends a retry.
+                let earlier = attempts.response.map(|(response, _)| response);
+                let response = earlier.filter(|&response| messages[response].arrived > Some(message.sent));
+                pairs[index] = Pair { is_call: true, response, request: None };
             }
+        }
+    }
+
+    for Attempts { open, response, .. } in attempts.values() {
+        if let Some((lost, calls)) = *response
+            && messages[lost].arrived.is_none()
+        {
+            open[..calls].iter().for_each(|&call| pairs[call].response = Some(lost));
         }
     }
 
@@ -126,12 +145,13 @@ type Links<'a, P> = BTreeMap<(P, P), BTreeMap<&'a str, Vec<Instant>>>;
 /// Returns the types of messages between nodes that have a `msg_id`, but expect no response.
 ///
 /// Many libraries give each message a `msg_id`. So a type is one-way if it never gets a response, and if the nodes went on
-/// after such a message: its sender responded to a client, or its receiver at once sent back a message of another type.
+/// after such a message: its sender served a client, or its receiver at once sent back a message of another type.
 fn one_way_types<'a, P: Party>(messages: &[Envelope<'a, P>], pairs: &[Pair]) -> BTreeSet<&'a str> {
     let mut last_to_client = BTreeMap::new();
     let mut links = Links::new();
     for (index, message) in messages.iter().enumerate() {
-        if message.dest.is_client() {
+        // An error can report that a call has timed out.
+        if message.dest.is_client() && message.kind != "error" {
             last_to_client.insert(message.src, index);
         } else if message.is_between_nodes() {
             let types = links.entry((message.src, message.dest)).or_default();

@@ -1,6 +1,7 @@
-//! A request that never ends is the wrong operation of a test that a limit or an unresponsive node has ended.
+//! Finds the request that never ended. It is the wrong operation after a limit, or of an unresponsive node.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use super::Results;
 use super::calls::CallIndex;
@@ -46,7 +47,7 @@ impl Results {
                 .any(|silent| silent.node == invocation.node && silent.since <= invocation.interval.invoked),
         };
 
-        let caused = self.call_index(world).count_caused(world.history().len());
+        let caused = self.call_index(world).count_caused(world);
         let open = world.history().iter().enumerate().filter(|(_, invocation)| is_open(invocation));
         let suspects = open.filter(|&(index, invocation)| is_suspect(invocation, caused[index]));
         suspects.map(|(index, _)| index).min_by_key(|&index| Reverse(caused[index]))
@@ -57,15 +58,19 @@ fn is_open(invocation: &Invocation) -> bool {
     !invocation.is_complete() || matches!(invocation.outcome, Outcome::Silence { .. })
 }
 
-/// Whether most calls of an operation are equal to its last one, and none of these has succeeded.
+/// Whether at least half of the calls of an operation repeat a call that has never succeeded.
 fn repeats_in_vain(operation: usize, world: &World, index: &CallIndex) -> bool {
     let entries = world.journal().entries();
-    let calls: Vec<_> = index.messages_of(operation).skip(1).map(|call| &entries[call]).collect();
-    let [.., _, last] = calls[..] else { return false };
+    // The number of equal calls, and whether one of them has succeeded.
+    let mut groups = BTreeMap::<_, (usize, bool)>::new();
+    for call in index.messages_of(operation).skip(1) {
+        let (count, has_success) = groups.entry((entries[call].dest, content(&entries[call]))).or_default();
+        *count += 1;
+        *has_success |= index.response(call).is_some_and(|response| !index.is_error(response));
+    }
 
-    let repeated = content(last);
-    let equal: Vec<_> =
-        calls.iter().filter(|call| call.dest == last.dest && content(call) == repeated).collect();
-    let mut responses = equal.iter().filter_map(|call| index.response(call.index()));
-    2 * equal.len() > calls.len() && responses.all(|response| index.is_error(response))
+    let all: usize = groups.values().map(|(count, _)| count).sum();
+    let in_vain = groups.values().filter(|&&(count, has_success)| count > 1 && !has_success);
+    // A loop can also read the same value in each round. Its last round can end after that read.
+    all > 1 && 2 * in_vain.map(|(count, _)| count).sum::<usize>() + 1 >= all
 }

@@ -19,6 +19,9 @@ impl Focus {
         if results.verdict == Verdict::Valid {
             return None;
         }
+        if let (Some(_), Some(endless)) = (&results.failure, results.endless) {
+            return Self::of_operation(world, endless);
+        }
         if let Some(failure) = results.failure.as_ref().or(results.breaches.first()) {
             return Some(Self { operation: None, node: Some(failure.node), at: failure.at });
         }

@@ -115,7 +115,9 @@ fn operations_of_anomaly(world: &World, results: &Results) -> Option<Vec<usize>>
     let pair = pairs.filter(|pair| pair.contains(&wrong)).take(1);
 
     let mut operations = vec![wrong];
-    for other in witnesses.contains(&wrong).then_some(witnesses).into_iter().chain(pair).flatten() {
+    let of_cause = results.why.first().map(|why| why.operations.clone());
+    let groups = [witnesses].into_iter().chain(pair).chain(of_cause);
+    for other in groups.filter(|group| group.contains(&wrong)).flatten() {
         if operations.len() < OPERATIONS_MAX && !operations.contains(&other) {
             operations.push(other);
         }

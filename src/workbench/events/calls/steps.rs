@@ -19,6 +19,9 @@ use crate::workbench::world::World;
 /// Maximum messages of an operation, after equal calls are folded. Of more, the first and the last half are shown.
 const MESSAGES_MAX: usize = 40;
 
+/// Maximum messages of unknown operations that are listed. Of more, few belong to this operation.
+const UNASSIGNED_MAX: usize = 8;
+
 /// Maximum characters of a body, and of one of its values. A longer value keeps both ends, because lists grow at their end.
 const BODY_MAX: usize = 600;
 const VALUE_MAX: usize = 240;
@@ -85,13 +88,8 @@ impl<'a> Messages<'a> {
         } else {
             self.add_steps(&shown, operation, &mut steps);
         }
-        if let count @ 1.. = self.count_unassigned(&shown, end) {
-            // The last line stays that of the response.
-            steps.insert(
-                1,
-                remark(format!("not shown: {} whose operation is unknown", counted(count, "message"))),
-            );
-        }
+        let unassigned = self.unassigned(&self.in_order(own.iter().map(|&message| (message, 1))), end);
+        steps.extend(self.describe_unassigned(&unassigned, operation));
         if self.is_after_journal(end) {
             steps.push(remark("… the journal is full, so it lacks all later messages".to_owned()));
         }
@@ -103,6 +101,28 @@ impl<'a> Messages<'a> {
     pub(super) fn unfolded(&self, operation: usize) -> Vec<(usize, bool)> {
         let shown = self.in_order(self.index.messages_of(operation).map(|message| (message, 1)));
         shown.into_iter().map(|shown| (shown.message, shown.is_certain)).collect()
+    }
+
+    /// Lists or counts the messages whose operation is unknown. Two requests of one instant cause only such messages.
+    fn describe_unassigned(&self, messages: &[usize], operation: usize) -> Vec<Step> {
+        let count = counted(messages.len(), "message");
+        match messages.len() {
+            0 => Vec::new(),
+            1..=UNASSIGNED_MAX => {
+                let mut steps = Vec::new();
+                self.add_steps(
+                    &self.in_order(messages.iter().map(|&message| (message, 1))),
+                    operation,
+                    &mut steps,
+                );
+                let lines = steps.into_iter().map(|step| remark(format!("  {}", step.text)));
+                [remark(format!("meanwhile, {count} whose operation is unknown:"))]
+                    .into_iter()
+                    .chain(lines)
+                    .collect()
+            }
+            _ => vec![remark(format!("not shown: {count} whose operation is unknown"))],
+        }
     }
 
     fn is_after_journal(&self, at: Instant) -> bool {
@@ -120,7 +140,8 @@ impl<'a> Messages<'a> {
             (body, self.fate(response, Some(call)))
         });
         let request @ Entry { src, dest, .. } = &self.entries[call];
-        (format!("{src} {dest} {}", content(request)), self.fate(call, None), result)
+        let is_certain = self.index.operation(call).is_some_and(|of| of.is_certain);
+        (format!("{src} {dest} {}", content(request)), self.fate(call, None), result, is_certain)
     }
 
     /// Adds the responses to messages with their counts. A response has the place of its arrival, because its node goes on
@@ -221,8 +242,8 @@ impl<'a> Messages<'a> {
         Some(format!("  last write: {value}{late} by {src}{operation} at {}", Seconds(write.response.sent)))
     }
 
-    /// Counts the messages without an owner that a node sent while it worked for the operation.
-    fn count_unassigned(&self, shown: &[Shown], end: Instant) -> usize {
+    /// Returns the messages without an owner that a node sent while it worked for the operation.
+    fn unassigned(&self, shown: &[Shown], end: Instant) -> Vec<usize> {
         let mut spans = BTreeMap::new();
         for &Shown { message, .. } in shown {
             if self.index.is_call(message)
@@ -250,7 +271,8 @@ impl<'a> Messages<'a> {
                 let span = spans.get(&entry.src);
                 span.is_some_and(|&(from, to)| self.index.sent(message) > Some(from) && entry.sent <= to)
             })
-            .count()
+            .map(|(message, _)| message)
+            .collect()
     }
 
     /// Formats a body as `cas key="sum" from=1 to=2`.

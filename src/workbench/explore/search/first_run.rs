@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::{fs, io};
 
-use super::runner::{Runner, Start};
+use super::runner::{Run, Runner, Start};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::explore::deck::{Behaviour, Peers};
+use crate::workbench::interrupt;
+use crate::workbench::verdict::Results;
 use crate::workbench::workload::is_program;
 use crate::workbench::world::World;
 
@@ -33,7 +35,14 @@ pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<Data
     let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
 
     let data_folder = if runner.driver().has_processes() {
-        let output = runner.run_processes(&mut world, Start::New, &|_| true)?.complete()?;
+        let output = runner.run_processes(&mut world, Start::New, &|_| true)?;
+        if interrupt::signal().is_some() {
+            // A node that always hangs does so in this first test.
+            let results = Results::of(&world);
+            runner.report_if_interrupted(&Run::new(world, results, Some(output)));
+            return Ok(DataFolder::Unchecked);
+        }
+        let output = output.complete()?;
         if has_files(&output.data()) { DataFolder::Used } else { DataFolder::Empty }
     } else {
         runner.drive(&mut world, Start::New);

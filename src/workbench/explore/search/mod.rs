@@ -116,13 +116,6 @@ pub(crate) enum Found<S> {
     Difference { seed: u64, difference: String },
 }
 
-/// What a search leaves for its command to print.
-pub(crate) struct Searched<S> {
-    pub(crate) found: Vec<Found<S>>,
-    /// The seeds that a signal has ended, each with the summary of its report.
-    pub(crate) interrupted: Vec<(u64, S)>,
-}
-
 /// Runs the seeds, and adds each to `findings`, which stay valid after an error.
 ///
 /// A signal ends the search without an error. The seeds that it interrupts get a report, but are not counted.
@@ -132,18 +125,12 @@ pub(crate) fn search<O: Observer>(
     options: Options,
     observer: &O,
     findings: &mut Findings,
-) -> io::Result<Searched<O::Summary>> {
+) -> io::Result<Vec<Found<O::Summary>>> {
     let started = Instant::now();
     if runner.driver() == Driver::Traced && options.shares_starts {
         copy_check::check(runner, &seeds.swarm, options.first_seed);
     }
-    let state = Mutex::new(State {
-        findings,
-        found: Vec::new(),
-        interrupted: Vec::new(),
-        next: 0,
-        has_refusal: false,
-    });
+    let state = Mutex::new(State { findings, found: Vec::new(), next: 0, has_refusal: false });
     let search = Search { runner, seeds, options, observer, started, state };
     thread::scope(|scope| {
         let others: Vec<_> = (1..options.jobs).map(|_| scope.spawn(|| search.run_seeds())).collect();
@@ -153,13 +140,12 @@ pub(crate) fn search<O: Observer>(
     });
     runner.check_stopped()?;
 
-    let State { mut found, mut interrupted, .. } = search.state.into_inner().expect("no thread panicked");
+    let mut found = search.state.into_inner().expect("no thread panicked").found;
     if !options.keeps_going {
         // Other threads can have found more before they saw the first failure.
         found.truncate(1);
     }
-    interrupted.sort_by_key(|(seed, _)| *seed);
-    Ok(Searched { found, interrupted })
+    Ok(found)
 }
 
 struct Search<'a, O: Observer> {
@@ -174,7 +160,6 @@ struct Search<'a, O: Observer> {
 struct State<'a, S> {
     findings: &'a mut Findings,
     found: Vec<Found<S>>,
-    interrupted: Vec<(u64, S)>,
     /// The index in the shard of the first seed that no thread has taken.
     next: u64,
     /// Whether a seed had a wrong refusal.
@@ -229,11 +214,8 @@ impl<'a, O: Observer> Search<'a, O> {
         let is_shared = plan.settings.search.start_seed == Some(starts::start_seed_of_group(seed));
         let difference = self.options.checks_determinism.then(|| self.difference(&plan)).flatten();
         let mut run = self.run_confirmed(&plan);
-        if run.is_interrupted() {
-            let (_, summary) = self.observer.write_report(&run);
-            return self.state().interrupted.push((seed, summary));
-        }
-        let recovered = run_with_long_recovery(self.runner, &run, &|| true);
+        self.runner.report_if_interrupted(&run);
+        let recovered = run_with_long_recovery(self.runner, &run, &|| !self.runner.is_stopped());
         if self.runner.is_stopped() {
             return;
         }

@@ -46,6 +46,8 @@ pub(crate) struct Runner<'a> {
     stopped: Mutex<Option<io::Error>>,
     pub(super) sharing: Sharing,
     pub(crate) on_long_test: OnLongTest<'a>,
+    /// Gets each seed, and each test before the seeds, that a signal has ended.
+    pub(crate) on_interrupted: Box<dyn Fn(&Run) + Sync + 'a>,
 }
 
 /// How the processes of a test begin.
@@ -88,6 +90,7 @@ impl<'a> Runner<'a> {
             stopped: Mutex::new(None),
             sharing: Sharing::default(),
             on_long_test: Box::new(|_| {}),
+            on_interrupted: Box::new(|_| {}),
         }
     }
 
@@ -136,7 +139,7 @@ impl<'a> Runner<'a> {
         let Subject::Simulated(simulate) = self.subject else { return None };
         plan.settings.journal_size = Settings::default().journal_size;
         let (world, results) = run_plan(plan, simulate);
-        Some(Run { world, results, output: None, interruption: None })
+        Some(Run::new(world, results, None))
     }
 
     fn run_prepared(
@@ -151,8 +154,14 @@ impl<'a> Runner<'a> {
             prepare(world);
             output.set(self.run_nodes(world, start, has_time));
         });
-        let interruption = if world.is_abandoned() { interrupt::signal().map(interrupted) } else { None };
-        Run { world, results, output: output.take(), interruption }
+        Run::new(world, results, output.take())
+    }
+
+    /// Passes a test to [`on_interrupted`](Self::on_interrupted) if a signal has ended it after its start.
+    pub(super) fn report_if_interrupted(&self, run: &Run) {
+        if run.interruption.is_some() && run.world.journal().clients.sent > 0 {
+            (self.on_interrupted)(run);
+        }
     }
 
     /// Starts the processes anew if they cannot be copied.
@@ -298,13 +307,13 @@ fn move_aside(path: &Path, started: SystemTime, test: &Scratch) {
 }
 
 impl Run {
-    pub(super) fn has_copies(&self) -> bool {
-        self.output.as_ref().is_some_and(|output| output.start == Start::Copied)
+    pub(super) fn new(world: World, results: Results, output: Option<ProcessOutput>) -> Self {
+        let interruption = if world.is_abandoned() { interrupt::signal().map(interrupted) } else { None };
+        Self { world, results, output, interruption }
     }
 
-    /// Whether a signal has ended the test after its start.
-    pub(super) fn is_interrupted(&self) -> bool {
-        self.interruption.is_some() && self.world.journal().clients.sent > 0
+    pub(super) fn has_copies(&self) -> bool {
+        self.output.as_ref().is_some_and(|output| output.start == Start::Copied)
     }
 
     /// Returns the report of this test. `program` describes its nodes.
@@ -319,8 +328,11 @@ impl Run {
     pub(crate) fn copy_logs(&self, to: &Path) -> io::Result<()> {
         let Some(ProcessOutput { folder, .. }) = &self.output else { return Ok(()) };
         for name in self.world.settings().node_numbers().map(|node| format!("n{node}.log")) {
-            let copy = to.join(&name);
-            fs::copy(folder.path.join(name), &copy).map_err(with_path(&copy))?;
+            let (log, copy) = (folder.path.join(&name), to.join(&name));
+            // A signal can end a test before all its nodes have started.
+            if log.exists() {
+                fs::copy(log, &copy).map_err(with_path(&copy))?;
+            }
         }
         Ok(())
     }

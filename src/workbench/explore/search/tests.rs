@@ -123,7 +123,7 @@ struct Searched {
 fn run_search(subject: &Subject<'_>, seeds: &Seeds, options: Options) -> Searched {
     let (recorder, mut findings) = (Recorder::default(), Findings::default());
     let found =
-        search(&Runner::new(subject, Path::new("")), seeds, options, &recorder, &mut findings).unwrap().found;
+        search(&Runner::new(subject, Path::new("")), seeds, options, &recorder, &mut findings).unwrap();
     let [ended, reported] = [recorder.ended, recorder.reported].map(|seeds| seeds.into_inner().unwrap());
     Searched { found, findings, ended, reported }
 }

@@ -110,9 +110,9 @@ impl CallIndex {
         (0..self.operations.len()).filter(is_own)
     }
 
-    /// Returns for each of these operations the number of messages that its request caused, without responses.
-    pub(crate) fn count_caused(&self, operations: usize) -> Vec<usize> {
-        let mut counts = vec![0_usize; operations];
+    /// Returns for each operation the number of messages that its request caused, without responses.
+    pub(crate) fn count_caused(&self, world: &World) -> Vec<usize> {
+        let mut counts = vec![0_usize; world.history().len()];
         for of in self.operations.iter().flatten() {
             counts[of.operation] += 1;
         }
