@@ -385,6 +385,14 @@ impl Test<'_> {
         Ok(busy)
     }
 
+    /// Reads the stderr of a turn that a signal has ended. It can say why the node computes for so long.
+    fn keep_stderr(&mut self, number: usize, world: &mut World) -> io::Result<()> {
+        let Some(node) = &mut self.tracer.nodes[number] else { return Ok(()) };
+        node.pipes.drain();
+        let output = self.outputs.get_mut(&number).expect("each node has one");
+        node.pipes.parts().try_for_each(|(stderr, _)| output.stderr.handle_output(self.now, stderr, world))
+    }
+
     /// Lets a node read its input and run until it waits. Returns whether it had input or output.
     fn take_turn(&mut self, world: &mut World, number: usize) -> io::Result<bool> {
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
@@ -399,7 +407,10 @@ impl Test<'_> {
 
         let fed = if inbox.is_empty() { 0 } else { node.feed(inbox.waiting()) };
         inbox.consume(fed);
-        self.tracer.settle(number)?;
+        if let Err(error) = self.tracer.settle(number) {
+            self.keep_stderr(number, world)?;
+            return Err(error);
+        }
         let has_relayed = relay(&mut self.tracer, world, &mut self.flood, number);
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };

@@ -145,7 +145,7 @@ type Links<'a, P> = BTreeMap<(P, P), BTreeMap<&'a str, Vec<Instant>>>;
 /// Returns the types of messages between nodes that have a `msg_id`, but expect no response.
 ///
 /// Many libraries give each message a `msg_id`. So a type is one-way if it never gets a response, and if the nodes went on
-/// after such a message: its sender served a client, or its receiver at once sent back a message of another type.
+/// after such a message: a client of its sender was served, or its receiver at once sent back a message of another type.
 fn one_way_types<'a, P: Party>(messages: &[Envelope<'a, P>], pairs: &[Pair]) -> BTreeSet<&'a str> {
     let mut last_to_client = BTreeMap::new();
     let mut links = Links::new();
@@ -153,6 +153,8 @@ fn one_way_types<'a, P: Party>(messages: &[Envelope<'a, P>], pairs: &[Pair]) -> 
         // An error can report that a call has timed out.
         if message.dest.is_client() && message.kind != "error" {
             last_to_client.insert(message.src, index);
+            // A node that has passed a request on need not respond to it.
+            last_to_client.extend(pairs[index].request.map(|request| (messages[request].dest, index)));
         } else if message.is_between_nodes() {
             let types = links.entry((message.src, message.dest)).or_default();
             types.entry(message.kind).or_default().push(message.sent);

@@ -50,7 +50,11 @@ impl Results {
         let caused = self.call_index(world).count_caused(world);
         let open = world.history().iter().enumerate().filter(|(_, invocation)| is_open(invocation));
         let suspects = open.filter(|&(index, invocation)| is_suspect(invocation, caused[index]));
-        suspects.map(|(index, _)| index).min_by_key(|&index| Reverse(caused[index]))
+        // Among equal ones, the summary is about the first unresponsive node.
+        let first_node = self.silent.first().map(|silent| silent.node);
+        let busiest =
+            suspects.min_by_key(|&(index, invocation)| (Reverse(caused[index]), Some(invocation.node) != first_node));
+        busiest.map(|(index, _)| index)
     }
 }
 

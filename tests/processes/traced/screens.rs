@@ -250,7 +250,7 @@ fn a_stale_read_in_a_test_and_in_its_history() {
 #[test]
 fn a_search_prints_the_steps_of_its_reduced_test() {
     let parts =
-        ["reduced from", "<- wrong", "broadcast: INVALID\n", "is lost", "why: ", "help: ", "report: "];
+        ["<- wrong", "(dropped: partition) tell", "broadcast: INVALID\n", "is lost", "why: ", "help: ", "report: "];
     assert_screen(
         &numbered_folder(),
         "explore",
