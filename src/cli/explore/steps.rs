@@ -40,8 +40,10 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
     }
 
     // The plan has no final reads and probes, so only those of the anomaly are steps.
-    let offending = results.offending(world.history());
-    let marks: Vec<_> = offending.into_iter().zip(["wrong", "evidence"]).collect();
+    let mut marked = results.offending(world.history());
+    marked.extend(results.finding.first_witnesses(world.history()));
+    marked.dedup();
+    let marks: Vec<_> = marked.into_iter().zip(["wrong", "evidence"]).collect();
     for (index, invocation) in world.history().iter().enumerate() {
         let operation = || beginning(&describe(invocation, world.workload()), TEXT_MAX).into_owned();
         let step = match marks.iter().find(|(marked, _)| *marked == index) {

@@ -4,6 +4,7 @@
 //! all tests of this process, and [`check`] returns it.
 
 mod checker;
+mod group;
 mod process;
 mod protocol;
 mod requests;

@@ -42,8 +42,8 @@ pub(crate) struct Mistake {
     pub(crate) evidence: Vec<String>,
 }
 
-/// The next state as JSON, or why the response is wrong.
-pub(super) type StepResult = Result<Box<str>, Box<str>>;
+/// The possible next states as JSON, or why the response is wrong.
+pub(super) type StepResult = Result<Vec<Box<str>>, Box<str>>;
 
 /// The fields of a result. A state stays text, because the order of its fields and all its digits can matter.
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
@@ -140,7 +140,8 @@ impl Program {
     /// Runs a step again, and returns `None` if its result has changed.
     pub(super) fn confirm(&self, call: &str, first: &StepResult) -> Option<()> {
         let text = |result: &StepResult| match result {
-            Ok(state) => format!(r#"{{"state": {state}}}"#),
+            Ok(states) if states.len() == 1 => format!(r#"{{"state": {}}}"#, states[0]),
+            Ok(states) => format!(r#"{{"states": [{}]}}"#, states.join(", ")),
             Err(reason) => json!({"wrong": reason}).to_string(),
         };
         let second = self.call(call, false, read_step)?;
@@ -211,11 +212,26 @@ fn labelled(label: &str, text: &str) -> String {
 fn read_step(fields: &Fields<'_>) -> Result<StepResult, String> {
     let wrong =
         fields.get("wrong").map_or(Ok(None), |wrong| serde_json::from_str::<Option<Box<str>>>(wrong.get()));
-    match (wrong, fields.get("state")) {
-        // A struct with both fields writes an empty text or null for the unused one.
-        (Ok(Some(reason)), state) if !reason.is_empty() || state.is_none() => Ok(Err(reason)),
-        (Ok(_), Some(state)) => Ok(Ok(state.get().into())),
-        _ => Err(r#"expected a result with a value "state", or with a string "wrong""#.to_owned()),
+    // A struct with all fields writes an empty text or null for the unused ones.
+    let states = fields.get("states").filter(|states| states.get() != "null");
+    let state = fields.get("state");
+    match (wrong, state, states) {
+        (Ok(Some(reason)), ..) if !reason.is_empty() || state.or(states).is_none() => Ok(Err(reason)),
+        (Ok(_), Some(state), _) if states.is_none() || state.get() != "null" => {
+            Ok(Ok(vec![state.get().into()]))
+        }
+        (Ok(_), _, Some(states)) => match serde_json::from_str::<Vec<&RawValue>>(states.get()) {
+            Ok(states) if !states.is_empty() => {
+                Ok(Ok(states.iter().map(|state| state.get().into()).collect()))
+            }
+            Ok(_) => {
+                Err(r#"the list "states" is empty: expected a state, or "wrong" with a reason"#.to_owned())
+            }
+            Err(_) => Err(r#"expected a list in "states""#.to_owned()),
+        },
+        _ => {
+            Err(r#"expected a result with a value "state", a list "states", or a string "wrong""#.to_owned())
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use fastrand::Rng;
 
 use super::*;
 use crate::time::Instant;
+use crate::workbench::checker::linearizable::stepped::STATES_MAX;
 use crate::workbench::checker::{Completion, Interval, Verdict};
 use crate::workbench::history::Outcome;
 use crate::workbench::history::data::Data;
@@ -97,7 +98,7 @@ fn the_verdicts_are_those_of_brute_force() {
 fn a_key_is_unknown_above_the_limit_of_calls() {
     let Some(workload) = register("limit.py") else { return };
     let write = |at| invocation(&[("key", 7), ("to", 1)], at, at, Outcome::Ok(Data::Null));
-    let history: Vec<_> = (0..).take(checker::CALLS_MAX + 1).map(write).collect();
+    let history: Vec<_> = (0..).take(STATES_MAX + 1).map(write).collect();
     assert_eq!(workload.check(&history[1..], &Settings::default()).verdict(), Verdict::Valid);
 
     let finding = workload.check(&history, &Settings::default());

@@ -52,8 +52,8 @@ impl Results {
         let suspects = open.filter(|&(index, invocation)| is_suspect(invocation, caused[index]));
         // Among equal ones, the summary is about the first unresponsive node.
         let first_node = self.silent.first().map(|silent| silent.node);
-        let busiest =
-            suspects.min_by_key(|&(index, invocation)| (Reverse(caused[index]), Some(invocation.node) != first_node));
+        let busiest = suspects
+            .min_by_key(|&(index, invocation)| (Reverse(caused[index]), Some(invocation.node) != first_node));
         busiest.map(|(index, _)| index)
     }
 }

@@ -48,7 +48,9 @@ impl Focus {
         let successful = witnesses
             .into_iter()
             .filter(|&index| history.get(index).is_some_and(|witness| witness.answer().is_some()));
-        let last = successful.max_by_key(|&index| history[index].interval.completed);
+        // Of several that end at one instant, the checker's own choice stays.
+        let last = successful
+            .max_by_key(|&index| (history[index].interval.completed, Some(index) == self.operation));
         last.and_then(|index| Self::of_operation(world, index)).unwrap_or(self)
     }
 

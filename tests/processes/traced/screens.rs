@@ -249,8 +249,15 @@ fn a_stale_read_in_a_test_and_in_its_history() {
 
 #[test]
 fn a_search_prints_the_steps_of_its_reduced_test() {
-    let parts =
-        ["<- wrong", "(dropped: partition) tell", "broadcast: INVALID\n", "is lost", "why: ", "help: ", "report: "];
+    let parts = [
+        "<- wrong",
+        "(dropped: partition) tell",
+        "broadcast: INVALID\n",
+        "is lost",
+        "why: ",
+        "help: ",
+        "report: ",
+    ];
     assert_screen(
         &numbered_folder(),
         "explore",

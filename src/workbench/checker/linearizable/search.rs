@@ -32,6 +32,11 @@ pub(super) trait Model: Sized {
     /// Returns the state after an operation, or `None` if it does not fit, or if no order needs it here.
     fn effect(search: &mut Search<Self>, operation: Self::Operation) -> Option<Self::State>;
 
+    /// Lets [`effect`](Self::effect) return another state for this operation. Returns `false` after the last one.
+    fn select_next_effect(_: &mut Search<Self>, _: Self::Operation) -> bool {
+        false
+    }
+
     /// Notes a configuration in which no operation fits, for the explanation.
     fn record_dead_end(search: &mut Search<Self>);
 }
@@ -140,7 +145,7 @@ impl<M: Model> Search<M> {
             return self.following(choice).max(self.successful.len());
         };
 
-        let Some(state) = M::effect(self, operation) else { return self.following(choice) };
+        let Some(state) = M::effect(self, operation) else { return self.after(choice, operation) };
         self.place(choice, operation, state);
         self.place_reads();
         if self.enter() { self.first_choice() } else { self.choice_count() }
@@ -157,6 +162,11 @@ impl<M: Model> Search<M> {
     /// The index of a choice in `indeterminate`, or `None` for a successful operation.
     fn group_of(&self, choice: usize) -> Option<usize> {
         choice.checked_sub(self.successful.len())
+    }
+
+    /// The choice to try after one effect of an operation: the same one, if the operation has a further effect.
+    fn after(&mut self, choice: usize, operation: M::Operation) -> usize {
+        if M::select_next_effect(self, operation) { choice } else { self.following(choice) }
     }
 
     /// The choice after this one. The ring ends at the number of the first indeterminate group.
@@ -234,7 +244,7 @@ impl<M: Model> Search<M> {
             }
 
             if !M::observes(operation, state_before) {
-                return Some(self.following(choice));
+                return Some(self.after(choice, operation));
             }
         }
         None

@@ -1,0 +1,87 @@
+//! The function that judges one operation in one state, and its known results.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use smallvec::SmallVec;
+
+use crate::workbench::checker::Interval;
+
+/// The number of a state. The first state is 0.
+pub(crate) type State = usize;
+
+/// The possible next states, of which there is at least one, or why the operation is wrong.
+pub(crate) type Stepped = Result<SmallVec<[State; 1]>, Box<str>>;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Operation {
+    /// The index in the history.
+    pub(crate) index: usize,
+    pub(crate) interval: Interval,
+    pub(crate) is_indeterminate: bool,
+}
+
+/// An object whose rules are a function. Its operations are given by their indexes in the history.
+pub(crate) trait Object {
+    /// Returns `None` to end the check. It gets each pair of an operation and a state at most once.
+    fn step(&mut self, operation: usize, state: State) -> Option<Stepped>;
+
+    /// Whether the request or the response of one operation has a value of the other one. It only guides a guess.
+    fn share_value(&mut self, one: usize, other: usize) -> bool;
+
+    /// Whether two operations have equal requests. It only guides a guess.
+    fn are_alike(&self, one: usize, other: usize) -> bool;
+}
+
+/// The results of an object's function. Each phase of a check has a limit of its own.
+pub(super) struct Steps<'a> {
+    pub(super) object: &'a mut dyn Object,
+    /// Each result, and the last phase that has used it.
+    known: HashMap<(usize, State), (Stepped, usize)>,
+    phase: usize,
+    /// The states that this phase may still get. A wrong operation counts as one.
+    states_left: usize,
+    has_ended: bool,
+}
+
+impl<'a> Steps<'a> {
+    pub(super) fn new(object: &'a mut dyn Object) -> Self {
+        Self { object, known: HashMap::new(), phase: 0, states_left: 0, has_ended: false }
+    }
+
+    /// A known result counts again in the next phase, so that no phase depends on what an earlier one has tried.
+    pub(super) const fn begin_phase(&mut self, states_max: usize) {
+        self.phase += 1;
+        self.states_left = states_max;
+    }
+
+    /// Allows further results in this phase.
+    pub(super) const fn extend_phase(&mut self, states_max: usize) {
+        self.states_left = states_max;
+    }
+
+    /// Returns the next states, or none if the operation is wrong. Returns `None` at the limit.
+    pub(super) fn next(&mut self, operation: usize, state: State) -> Option<&[State]> {
+        let (result, phase) = match self.known.entry((operation, state)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if self.states_left == 0 || self.has_ended => return None,
+            Entry::Vacant(unknown) => {
+                let result = self.object.step(operation, state);
+                self.has_ended = result.is_none();
+                unknown.insert((result?, 0))
+            }
+        };
+        let states = result.as_deref().unwrap_or_default();
+        if *phase != self.phase {
+            self.states_left =
+                self.states_left.checked_sub(1)?.saturating_sub(states.len().saturating_sub(1));
+            *phase = self.phase;
+        }
+        Some(states)
+    }
+
+    /// Returns a result without a call, and without counting it.
+    pub(super) fn known(&self, operation: usize, state: State) -> Option<&Stepped> {
+        self.known.get(&(operation, state)).map(|(result, _)| result)
+    }
+}

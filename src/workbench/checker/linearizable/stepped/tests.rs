@@ -1,0 +1,154 @@
+//! Queues with indeterminate operations and several next states, against brute force.
+
+use fastrand::Rng;
+
+use super::*;
+use crate::time::Instant;
+use crate::workbench::checker::Interval;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Action {
+    Push(u32),
+    Pop(Option<u32>),
+    /// A pop without a response.
+    Lost,
+}
+
+type History = Vec<(Action, Operation)>;
+
+/// Returns the possible queues after an action. With `takes_any`, a lost pop can have taken any element.
+fn apply(action: Action, queue: &[u32], takes_any: bool) -> Vec<Vec<u32>> {
+    let without =
+        |position: usize| [&queue[..position], queue.get(position + 1..).unwrap_or_default()].concat();
+    match action {
+        Action::Push(element) => vec![[queue, &[element]].concat()],
+        Action::Pop(element) if element != queue.first().copied() => Vec::new(),
+        Action::Lost if takes_any && !queue.is_empty() => (0..queue.len()).map(without).collect(),
+        Action::Pop(_) | Action::Lost => vec![without(0)],
+    }
+}
+
+struct Queue<'a> {
+    history: &'a History,
+    takes_any: bool,
+    states: Vec<Vec<u32>>,
+    calls: usize,
+}
+
+impl Object for Queue<'_> {
+    fn step(&mut self, operation: usize, state: State) -> Option<Stepped> {
+        self.calls += 1;
+        let next = apply(self.history[operation].0, &self.states[state], self.takes_any);
+        if next.is_empty() {
+            return Some(Err("another head".into()));
+        }
+        let number = |queue: Vec<u32>| {
+            self.states.iter().position(|known| *known == queue).unwrap_or_else(|| {
+                self.states.push(queue);
+                self.states.len() - 1
+            })
+        };
+        Some(Ok(next.into_iter().map(number).collect()))
+    }
+
+    fn share_value(&mut self, one: usize, other: usize) -> bool {
+        matches!((self.history[one].0, self.history[other].0), (Action::Pop(Some(popped)), Action::Push(pushed)) if popped == pushed)
+    }
+
+    fn are_alike(&self, one: usize, other: usize) -> bool {
+        self.history[one].0 == self.history[other].0
+    }
+}
+
+fn check(history: &History, takes_any: bool) -> (Order, usize) {
+    let mut queue = Queue { history, takes_any, states: vec![Vec::new()], calls: 0 };
+    let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
+    (find_order(&operations, &mut queue), queue.calls)
+}
+
+fn has_order(rest: &[(Action, Operation)], queue: &[u32]) -> bool {
+    let successful = rest.iter().filter(|(_, operation)| !operation.is_indeterminate);
+    let Some(due) = successful.map(|(_, operation)| operation.interval.completed).min() else { return true };
+    rest.iter().enumerate().any(|(position, &(action, operation))| {
+        let others = [&rest[..position], &rest[position + 1..]].concat();
+        operation.interval.invoked <= due
+            && apply(action, queue, true).iter().any(|next| has_order(&others, next))
+    })
+}
+
+/// Returns the history of a correct queue. A request begins every 10 µs, and takes up to `duration`.
+fn simulate(rng: &mut Rng, count: u32, duration: u64, is_push: impl Fn(&mut Rng, u32) -> bool) -> History {
+    let (mut history, mut effects) = (History::new(), Vec::new());
+    for number in 0..count {
+        let invoked = 10 * u64::from(number);
+        let completed = invoked + rng.u64(..=duration);
+        let interval =
+            Interval { invoked: Instant::from_micros(invoked), completed: Instant::from_micros(completed) };
+        let operation = Operation { index: history.len(), interval, is_indeterminate: rng.u8(..4) == 0 };
+        if !operation.is_indeterminate || rng.bool() {
+            effects.push((rng.u64(invoked..=completed), operation.index));
+        }
+        history.push((if is_push(rng, number) { Action::Push(number) } else { Action::Lost }, operation));
+    }
+
+    effects.sort_unstable();
+    let mut queue = Vec::new();
+    for (_, index) in effects {
+        let (action, operation) = &mut history[index];
+        let next = apply(*action, &queue, false).remove(0);
+        if *action == Action::Lost && !operation.is_indeterminate {
+            *action = Action::Pop(queue.first().copied());
+        }
+        queue = next;
+    }
+    history
+}
+
+#[test]
+fn the_verdicts_are_those_of_brute_force_and_the_listed_operations_prove_them() {
+    let (mut rng, mut invalid) = (Rng::with_seed(1), 0);
+    for _ in 0..10_000 {
+        let mut history = simulate(&mut rng, 8, 35, |rng, _| rng.bool());
+        for (action, _) in &mut history {
+            if let Action::Pop(element) = action
+                && rng.u8(..3) == 0
+            {
+                *element = rng.u32(..6).checked_sub(1);
+            }
+        }
+
+        match check(&history, true).0 {
+            Order::Found => assert!(has_order(&history, &[]), "{history:?}"),
+            Order::Impossible(Stuck { wrong, listed, indeterminate, .. }) => {
+                assert!(!has_order(&history, &[]), "{history:?}");
+                let named = listed.iter().chain([&wrong]).map(|judged| judged.operation).chain(indeterminate);
+                let proof: History = named.map(|index| history[index]).collect();
+                assert!(!has_order(&proof, &[]), "{proof:?} of {history:?}");
+                invalid += 1;
+            }
+            Order::LimitReached(_) => panic!("{history:?}"),
+        }
+    }
+    assert!((2_000..8_000).contains(&invalid), "{invalid}");
+}
+
+#[test]
+fn most_long_queues_with_timeouts_are_decided() {
+    let mut rng = Rng::with_seed(1);
+    let mut decided = 0;
+    for _ in 0..20 {
+        match check(&simulate(&mut rng, 36, 40, |_, number| number < 18), false).0 {
+            Order::Found => decided += 1,
+            Order::Impossible(_) => panic!("the queue is correct"),
+            Order::LimitReached(_) => {}
+        }
+    }
+    assert!(decided >= 18, "{decided}");
+}
+
+#[test]
+fn a_guess_needs_few_calls_for_each_operation_of_a_long_history() {
+    let history = simulate(&mut Rng::with_seed(1), 1_000, 9, |_, number| number % 3 == 0);
+    let (order, calls) = check(&history, false);
+    assert!(matches!(order, Order::Found) && calls < 5 * history.len(), "{calls}");
+}
