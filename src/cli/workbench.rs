@@ -9,7 +9,6 @@ use super::interrupt::end_as_other_processes;
 use super::job::command_line::CommandLine;
 use super::job::search_args::ExploreArgs;
 use super::job::test_args::TestArgs;
-use super::print::terminal::{NO_VERDICT, print_error, print_evidence};
 use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
 use crate::workbench::program;
@@ -42,10 +41,7 @@ impl WorkbenchCommand {
         end_as_other_processes();
         let result = self.dispatch(line);
         program::stop();
-        let Some(mistake) = program::MISTAKE.get() else { return result };
-        print_error(&mistake.problem);
-        print_evidence(&mistake.evidence);
-        Ok(NO_VERDICT.into())
+        program::check().and(result)
     }
 
     fn dispatch(self, line: &CommandLine<'_>) -> io::Result<ExitCode> {

@@ -10,7 +10,7 @@ use crate::workbench::explore::search::{
     FailureGroup, Findings, LONG_RECOVERY, References, SlowSeeds, Sometimes, UnknownGroup, UnknownSeeds,
 };
 use crate::workbench::grade::Task;
-use crate::workbench::program::describe_steps;
+use crate::workbench::program::{describe_steps, describe_unsent};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
@@ -84,9 +84,10 @@ pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
 }
 
-/// Counts the responses that a workload program has checked.
-pub(super) fn steps(findings: &Findings) -> Option<String> {
-    describe_steps(&findings.steps).map(|steps| format!("  {steps}"))
+/// Counts the responses that a workload program has checked, and its requests that were not sent.
+pub(super) fn steps(findings: &Findings) -> impl Iterator<Item = String> {
+    let lines = [describe_steps(&findings.steps), describe_unsent(&findings.unsent)];
+    lines.into_iter().flatten().map(|line| format!("  {line}"))
 }
 
 /// Describes what a search could not check: effects that most seeds have not shown, and refusals beyond the limit.

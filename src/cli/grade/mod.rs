@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
@@ -74,7 +74,14 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
     let expects_files = args.submissions.is_some() && submission::have_programs(args, &submissions);
-    let grader = Grader { args, line, stop: &stop, progress: Progress::new(), expects_files };
+    let grader = Grader {
+        args,
+        line,
+        stop: &stop,
+        progress: Progress::new(),
+        expects_files,
+        mistake: OnceLock::new(),
+    };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
     for submission in &submissions {
         submission.store.update_list();
@@ -101,6 +108,9 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     }
     written?;
     open_page(args, &table);
+    if let Some(mistake) = grader.mistake.into_inner() {
+        return Err(mistake.into());
+    }
     Ok(strict_status(u8::from(!table.is_passed()), args.output.strict, !table.gaps().is_empty()))
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use std::{fs, io, mem};
 
@@ -18,11 +19,11 @@ use crate::cli::job::program::INTERPRETERS;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
-use crate::workbench::program::{MISTAKE, MISTAKE_START, Mistake};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
+use crate::workbench::workload::mistake::Mistake;
 
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {
@@ -32,6 +33,8 @@ pub(super) struct Grader<'a> {
     pub(super) line: &'a CommandLine<'a>,
     /// Whether each submission should have the file of `--bin`.
     pub(super) expects_files: bool,
+    /// The first mistake of a workload program. It is the error of the whole grade, but the other tasks still run.
+    pub(super) mistake: OnceLock<Mistake>,
 }
 
 /// A task and the submission that has to pass it.
@@ -71,9 +74,9 @@ impl Grader<'_> {
             gaps: attempt.gaps.clone(),
         };
         let started = Instant::now();
-        graded.outcome = attempt
-            .run(test.as_ref(), &mut graded)
-            .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
+        let ran = attempt.run(test.as_ref(), &mut graded);
+        let mistake = ran.as_ref().err().and_then(Mistake::of).cloned();
+        graded.outcome = ran.unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
         if !graded.is_passed() {
             graded.gaps = Gaps::default();
@@ -83,10 +86,14 @@ impl Grader<'_> {
         if let Some(seeds) = graded.test.as_ref().and_then(|test| test.seeds.as_ref()) {
             self.progress.suspend(|| print_note(&format_args!("task {}: {seeds}", task.name)));
         }
+        if let Some(Mistake { problem, evidence }) = mistake {
+            let problem = format!("{problem}, in a test of {}", submission.name);
+            self.mistake.get_or_init(|| Mistake { problem, evidence });
+            return graded;
+        }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
         if let Some(reason) = graded.reason().filter(|_| !has_own_report)
-            && !reason.contains(MISTAKE_START)
             && check_signal().is_ok()
             && attempt.program_path().is_ok()
         {
@@ -277,25 +284,9 @@ impl Attempt<'_> {
         command.args(["test", "--no-project", "--json"]).args(flags.with("--store", store).words());
 
         let output = self.grader.stop.run(&mut command, timeout)?;
-        if output.stdout.is_empty() {
-            adopt_mistake(&output, &self.submission.name);
-        }
-        serde_json::from_slice(&output.stdout)
-            .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))
-    }
-}
-
-/// Makes the mistake of a test's workload program the error of the whole grade. The other tasks still run.
-fn adopt_mistake(output: &Output, submission: &str) {
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    let mut lines = stderr.lines();
-    let problem =
-        lines.find_map(|line| Some(line.split_once(": ")?.1).filter(|text| text.starts_with(MISTAKE_START)));
-    if let Some(problem) = problem {
-        MISTAKE.get_or_init(|| Mistake {
-            problem: format!("{problem}, in a test of {submission}"),
-            evidence: lines.map(|line| line.trim_start().to_owned()).collect(),
-        });
+        let mut outcome: Outcome = serde_json::from_slice(&output.stdout)
+            .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))?;
+        outcome.program_error.take().map_or(Ok(outcome), |mistake| Err(mistake.into()))
     }
 }
 

@@ -12,7 +12,7 @@ use super::options::{JobArgs, program};
 use super::own_node::{Choice, OwnNode};
 use super::project::PROJECT_FILE;
 use crate::cli::print::shell::{program_name, quoted_command};
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::driver::subject::{Driver, Executable, Subject};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
@@ -70,7 +70,7 @@ impl<'a> Program<'a> {
             self.own.check(self.workload.name())?;
         }
         if let Some(program) = self.workload.properties().program {
-            program.start().map_err(invalid)?;
+            program.start(print_note).map_err(invalid)?;
         }
         match self.driver() {
             Driver::RealTime if self.own.choice == Choice::Planted => {

@@ -12,6 +12,7 @@ use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::printable;
 use crate::workbench::verdict::gap::NOT_VERIFIED;
+use crate::workbench::workload::mistake::Mistake;
 
 /// Exit status for invalid arguments, as in Jepsen.
 pub(in crate::cli) const INVALID_ARGUMENTS: u8 = 254;
@@ -77,13 +78,6 @@ pub(in crate::cli) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);
 }
 
-/// Prints lines below an error.
-pub(in crate::cli) fn print_evidence(lines: &[String]) {
-    for line in lines {
-        let _ = writeln!(anstream::stderr(), "  {}", printable(line));
-    }
-}
-
 pub(in crate::cli) fn print_note(text: &dyn Display) {
     write_stderr(Style::new().bold(), NOTE, text);
 }
@@ -117,6 +111,9 @@ pub(in crate::cli) fn exit_code(outcome: io::Result<ExitCode>) -> ExitCode {
     };
 
     print_error(&error);
+    for line in Mistake::of(&error).iter().flat_map(|mistake| &mistake.evidence) {
+        let _ = writeln!(anstream::stderr(), "  {}", printable(line));
+    }
     match error.kind() {
         ErrorKind::InvalidInput => INVALID_ARGUMENTS.into(),
         _ => NO_VERDICT.into(),

@@ -19,13 +19,15 @@ use super::job::task::{Exercise, SUITE};
 use super::job::test::Job;
 use super::job::test_args::TestArgs;
 use super::print::junit;
-use super::print::terminal::{strict_status, verdict_status};
+use super::print::terminal::{print, strict_status, verdict_status};
 use super::print::text::Text;
 use super::store::{Store, clean};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
+use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::format::counted;
 use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
+use crate::workbench::workload::mistake::Mistake;
 
 /// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
 pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
@@ -43,6 +45,12 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
             runner.announce(&heading).and_then(|()| run_one(&mut runner, &job))
         }
     });
+
+    if let Some(mistake) = status.as_ref().err().and_then(Mistake::of)
+        && args.json
+    {
+        print(format!("{}\n", Outcome::of_mistake(mistake).json()).as_bytes())?;
+    }
 
     // The files are also written after an error.
     if args.graded.is_none() {

@@ -44,5 +44,7 @@ pub use self::events::write_jsonl;
 pub(crate) use self::events::{CUT, Event, VERSION, events};
 pub use self::names::Names;
 pub(crate) use self::operation::WrongResponses;
-pub(crate) use self::operation::{ErrorKind, count_successes, never_sent};
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) use self::operation::count_unsent;
+pub(crate) use self::operation::{ErrorKind, NOT_SENT, count_successes, never_sent};
 pub use self::operation::{Invocation, NO_ANSWER, Operation, Outcome, answered_at};

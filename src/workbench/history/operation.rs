@@ -8,6 +8,9 @@ use super::interval::{Completion, Interval, Place};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 
+/// The start of the reason why an operation has sent no request.
+pub(crate) const NOT_SENT: &str = "not sent: ";
+
 /// The `error` of an operation after a timeout.
 pub const NO_ANSWER: &str = "no answer in time";
 
@@ -118,6 +121,16 @@ pub(crate) fn count_successes(history: &[Invocation]) -> BTreeMap<&'static str, 
     let mut counts = BTreeMap::new();
     for invocation in history.iter().filter(|invocation| !invocation.is_probe) {
         *counts.entry(invocation.operation.f).or_default() += usize::from(invocation.answer().is_some());
+    }
+    counts
+}
+
+/// Counts the operations of each kind that a `"$field"` has kept from being sent, without probes.
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) fn count_unsent(history: &[Invocation]) -> BTreeMap<&'static str, usize> {
+    let mut counts = BTreeMap::new();
+    for invocation in history.iter().filter(|invocation| !invocation.is_probe && !invocation.was_sent()) {
+        *counts.entry(invocation.operation.f).or_default() += 1;
     }
     counts
 }

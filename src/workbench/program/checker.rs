@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::group::{Group, Wrong};
-use super::protocol::{Program, has_ended};
-use super::requests;
+use super::protocol::Program;
 use crate::workbench::checker::linearizable::stepped::{Operation, Order, find_order};
 use crate::workbench::checker::{Completion, Findings, Verdict, unchecked};
-use crate::workbench::history::{Invocation, Names, Outcome, count_successes, never_sent};
+use crate::workbench::history::{
+    Invocation, NOT_SENT, Names, Outcome, count_successes, count_unsent, never_sent,
+};
 use crate::workbench::text::format::thousands;
 use crate::workbench::verdict::lead::WRONG_RESULT;
 use crate::workbench::workload::{Detail, Finding, Headline, UnknownCause};
@@ -17,6 +18,8 @@ use crate::workbench::workload::{Detail, Finding, Headline, UnknownCause};
 pub(super) struct Checked {
     /// For each type, the number of responses that `step` has to accept.
     steps: BTreeMap<&'static str, usize>,
+    /// For each type, the number of requests that a `"$field"` has kept from being sent.
+    skipped: BTreeMap<&'static str, usize>,
     calls: usize,
     /// The earliest comes first.
     wrong: Vec<Wrong>,
@@ -28,9 +31,18 @@ pub(super) struct Checked {
 
 /// Returns a text such as `steps: acquire 12, put 9`.
 pub(crate) fn describe_steps(steps: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
-    let counts: Vec<_> =
-        steps.iter().map(|(kind, &count)| format!("{} {}", kind.as_ref(), thousands(count))).collect();
-    (!counts.is_empty()).then(|| format!("steps: {}", counts.join(", ")))
+    Some(format!("steps: {}", list_counts(steps)?))
+}
+
+/// Describes the numbers of requests that a `"$field"` has kept from being sent.
+pub(crate) fn describe_unsent(counts: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
+    Some(format!(r#"{NOT_SENT}{}, because a "$field" had no value"#, list_counts(counts)?))
+}
+
+fn list_counts(counts: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
+    let items: Vec<_> =
+        counts.iter().map(|(kind, &count)| format!("{} {}", kind.as_ref(), thousands(count))).collect();
+    (!items.is_empty()).then(|| items.join(", "))
 }
 
 pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) -> Checked {
@@ -49,7 +61,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
         match find_order(&operations, &mut group) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
-            Order::LimitReached(furthest) if !has_ended() => {
+            Order::LimitReached(furthest) if !program.has_ended() => {
                 undecided.push(group.describe_limit(key.as_deref(), furthest.as_ref()));
             }
             _ => undecided.push("the workload program has not finished its steps".to_owned()),
@@ -59,6 +71,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
     wrong.sort_by_key(|wrong| history[wrong.operations[0]].interval.completed);
     Checked {
         steps: count_successes(history),
+        skipped: count_unsent(history),
         calls,
         wrong,
         undecided: undecided.into_iter().collect(),
@@ -70,7 +83,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
 fn unsent_types(history: &[Invocation]) -> Vec<String> {
     let describe = |(kind, last): (_, &Invocation)| {
         let Outcome::Fail(reason) = &last.outcome else { return None };
-        let reason = reason.trim_start_matches(requests::NOT_SENT);
+        let reason = reason.trim_start_matches(NOT_SENT);
         Some(format!(
             "no {kind} was sent: {reason} in an earlier response to the same client, for the same key"
         ))
@@ -137,6 +150,6 @@ impl Finding for Checked {
     }
 
     fn summary(&self) -> Vec<String> {
-        describe_steps(&self.steps).into_iter().collect()
+        describe_steps(&self.steps).into_iter().chain(describe_unsent(&self.skipped)).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! A workload that is a program of the user. It generates requests, and judges one response in one state.
 //!
-//! `docs/own-workload.md` has the protocol. A mistake of the program is never a verdict about the nodes: the first one ends
-//! all tests of this process, and [`check`] returns it.
+//! `docs/own-workload.md` has the protocol. A mistake of the program is never a verdict about the nodes: the program stores
+//! its first one, which ends all its tests, and [`check`] returns it.
 
 mod checker;
 mod group;
@@ -15,10 +15,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
-pub(crate) use self::checker::describe_steps;
+pub(crate) use self::checker::{describe_steps, describe_unsent};
 use self::process::{Pool, lock};
 use self::protocol::Program;
-pub(crate) use self::protocol::{MISTAKE, MISTAKE_START, Mistake};
 pub(crate) use self::requests::describe;
 use self::requests::{Caller, Lists};
 use crate::time::Duration;
@@ -74,9 +73,10 @@ fn find_or_add(name: String, path: Option<PathBuf>) -> &'static dyn Workload {
     }) as _
 }
 
-/// Returns the first mistake of a program as an error.
+/// Returns the first [mistake](workload::mistake::Mistake) of a program as an error.
 pub(crate) fn check() -> io::Result<()> {
-    MISTAKE.get().map_or(Ok(()), |mistake| Err(io::Error::other(mistake.problem.clone())))
+    let mistake = lock(&ALL).iter().find_map(|workload| workload.0.mistake.get());
+    mistake.map_or(Ok(()), |mistake| Err(mistake.clone().into()))
 }
 
 /// Ends the processes of all programs.
@@ -85,10 +85,11 @@ pub(crate) fn stop() {
 }
 
 impl Programmed for Program {
-    fn start(&self) -> Result<(), String> {
+    fn start(&self, print_note: fn(&dyn fmt::Display)) -> Result<(), String> {
         let path = self.path.as_ref().ok_or_else(|| not_named(&self.name))?;
         if self.pool.get().is_none() {
-            let pool = Pool::start(path).map_err(|error| format!("-w {}: {error}", path.display()))?;
+            let pool =
+                Pool::start(path, print_note).map_err(|error| format!("-w {}: {error}", path.display()))?;
             self.pool.get_or_init(|| pool);
         }
         Ok(())
@@ -99,7 +100,7 @@ impl Programmed for Program {
     }
 
     fn has_ended(&self) -> bool {
-        protocol::has_ended()
+        self.has_ended()
     }
 
     fn is_at(&self, path: &str) -> bool {
@@ -108,15 +109,6 @@ impl Programmed for Program {
 
     fn operation(&self, kind: &str, fields: workload::Data) -> Result<Operation, String> {
         self.check_request(kind, fields)
-    }
-
-    fn fill(
-        &self,
-        operation: &Operation,
-        process: usize,
-        history: &[Invocation],
-    ) -> Result<Operation, Box<str>> {
-        requests::fill(operation, process, history)
     }
 }
 

@@ -19,6 +19,9 @@ use crate::workbench::interrupt;
 const CPU_TIME_MAX: Duration = Duration::from_secs(10);
 const TIME_MAX: Duration = Duration::from_secs(60);
 
+/// Real time of a call after which a note points to the program.
+const NOTE_AFTER: Duration = Duration::from_secs(4);
+
 /// Time between two checks of these limits.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -37,14 +40,22 @@ pub(super) struct Pool {
     /// Leads to the thread that starts the processes. A thread that traces nodes would pass its restrictions on to a child,
     /// and would take that child's exit for one of a node.
     starter: mpsc::Sender<mpsc::Sender<io::Result<Process>>>,
+    /// The note about a slow call, until it is printed.
+    note: Mutex<Option<String>>,
+    print_note: fn(&dyn fmt::Display),
 }
 
 impl Pool {
     /// Starts the first process. The calling thread must not be running a test.
-    pub(super) fn start(path: &Path) -> io::Result<Self> {
+    pub(super) fn start(path: &Path, print_note: fn(&dyn fmt::Display)) -> io::Result<Self> {
+        let note = format!(
+            "the workload program {} has given no result for {} s: it has to flush stdout after each result",
+            path.display(),
+            NOTE_AFTER.as_secs()
+        );
         let path = path::absolute(path)?;
         let (starter, orders) = mpsc::channel();
-        let pool = Self { idle: Mutex::default(), starter };
+        let pool = Self { idle: Mutex::default(), starter, note: Some(note).into(), print_note };
         thread::spawn(move || orders.iter().try_for_each(|order| order.send(Process::start(&path)).ok()));
         let first = pool.start_process()?;
         lock(&pool.idle).push(first);
@@ -62,9 +73,17 @@ impl Pool {
         let idle = lock(&self.idle).pop();
         let mut process =
             idle.map_or_else(|| self.start_process(), Ok).map_err(|error| (error.to_string(), Vec::new()))?;
-        let result = process.call(line).map_err(|error| (error.to_string(), process.last_lines()))?;
+        let result = process
+            .call(line, &|| self.note_slow_call())
+            .map_err(|error| (error.to_string(), process.last_lines()))?;
         lock(&self.idle).push(process);
         Ok(result)
+    }
+
+    fn note_slow_call(&self) {
+        if let Some(note) = lock(&self.note).take() {
+            (self.print_note)(&note);
+        }
     }
 
     pub(super) fn stop(&self) {
@@ -111,7 +130,7 @@ impl Process {
         Ok(Self { running, stdin, stdout, stderr: Some(stderr), last_errors: Vec::new() })
     }
 
-    fn call(&mut self, line: &str) -> io::Result<String> {
+    fn call(&mut self, line: &str, note_slow_call: &dyn Fn()) -> io::Result<String> {
         let line = format!("{line}\n");
         let (mut unwritten, mut result) = (line.as_bytes(), Vec::new());
         let mut deadline = Deadline::default();
@@ -136,7 +155,7 @@ impl Process {
                 // A further line stays part of the result, which is then no JSON.
                 return Ok(String::from_utf8_lossy(result.trim_ascii()).into_owned());
             }
-            deadline.check(&self.running)?;
+            deadline.check(&self.running, note_slow_call)?;
         }
     }
 
@@ -185,7 +204,7 @@ struct Deadline {
 }
 
 impl Deadline {
-    fn check(&mut self, running: &Running) -> io::Result<()> {
+    fn check(&mut self, running: &Running, note_slow_call: &dyn Fn()) -> io::Result<()> {
         let now = coarse_time();
         let waited = now.saturating_sub(*self.started.get_or_insert(now));
         if waited < CHECK_INTERVAL * (self.checks + 1) {
@@ -200,6 +219,9 @@ impl Deadline {
         } else if waited >= TIME_MAX {
             format!("within {} s; it has to flush stdout after each result", TIME_MAX.as_secs())
         } else {
+            if waited >= NOTE_AFTER {
+                note_slow_call();
+            }
             return Ok(());
         };
         Err(io::Error::other(format!("it wrote no line {limit}")))

@@ -16,6 +16,7 @@ use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::interrupt;
 use crate::workbench::workload::Rpc;
+use crate::workbench::workload::mistake::Mistake;
 
 /// The first calls of each type that run twice. One call of `generate` can give the same result by chance.
 const REPEATED_GENERATE: usize = 8;
@@ -29,18 +30,6 @@ const TYPE_MAX: usize = 64;
 
 /// The fields of a body that belong to Maelstrom's protocol.
 pub(super) const HEADER: [&str; 3] = ["type", "msg_id", "in_reply_to"];
-
-/// The first mistake of any program.
-pub(crate) static MISTAKE: OnceLock<Mistake> = OnceLock::new();
-
-/// The first words of each [`Mistake`].
-pub(crate) const MISTAKE_START: &str = "workload program ";
-
-pub(crate) struct Mistake {
-    pub(crate) problem: String,
-    /// Lines with the call, and its results or stderr.
-    pub(crate) evidence: Vec<String>,
-}
 
 /// The possible next states as JSON, or why the response is wrong.
 pub(super) type StepResult = Result<Vec<Box<str>>, Box<str>>;
@@ -57,6 +46,10 @@ pub(super) struct Program {
     pub(super) pool: OnceLock<Pool>,
     /// The types of its requests so far.
     pub(super) rpcs: Mutex<Vec<&'static Rpc>>,
+    /// Its first mistake.
+    pub(super) mistake: OnceLock<Mistake>,
+    /// Whether a signal has ended a call. Quick calls go on, so an interrupted test still gets its check.
+    is_interrupted: AtomicBool,
     generate_calls: AtomicUsize,
     step_calls: AtomicUsize,
 }
@@ -64,6 +57,11 @@ pub(super) struct Program {
 impl Program {
     pub(super) fn new(name: String, path: Option<PathBuf>) -> Self {
         Self { name, path, ..Self::default() }
+    }
+
+    /// Whether calls return `None`, after a mistake or an interrupted call.
+    pub(super) fn has_ended(&self) -> bool {
+        self.mistake.get().is_some() || self.is_interrupted.load(Ordering::Relaxed)
     }
 
     /// Returns at least one request. Like each call, it returns `None` after a mistake of the program.
@@ -166,7 +164,7 @@ impl Program {
                 Err(problem) => self.fail(&problem, call, [labelled("result", &result)]),
             }
         };
-        if has_ended() {
+        if self.has_ended() {
             return None;
         }
         let (value, first) = exchange()?;
@@ -186,23 +184,15 @@ impl Program {
     fn fail<T>(&self, problem: &str, call: &str, evidence: impl IntoIterator<Item = String>) -> Option<T> {
         // A signal ends a slow call, and can also have reached the program.
         if interrupt::signal().is_some() {
-            IS_INTERRUPTED.store(true, Ordering::Relaxed);
+            self.is_interrupted.store(true, Ordering::Relaxed);
             return None;
         }
-        MISTAKE.get_or_init(|| Mistake {
-            problem: format!("{MISTAKE_START}{}: {problem}", self.name),
+        self.mistake.get_or_init(|| Mistake {
+            problem: format!("workload program {}: {problem}", self.name),
             evidence: [labelled("call", call)].into_iter().chain(evidence).collect(),
         });
         None
     }
-}
-
-/// Whether a signal has ended a call. Quick calls go on, so an interrupted test still gets its check.
-static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// Whether calls return `None`, after a mistake or an interrupted call.
-pub(super) fn has_ended() -> bool {
-    MISTAKE.get().is_some() || IS_INTERRUPTED.load(Ordering::Relaxed)
 }
 
 fn labelled(label: &str, text: &str) -> String {

@@ -10,59 +10,10 @@ use super::protocol::{HEADER, Program};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::workload::placeholders::has_placeholder;
 use crate::workbench::workload::{
     Client, Generator, GeneratorContext, MalformedReply, Reply, RequestBody, Step,
 };
-
-/// The start of the reason why an operation has sent no request.
-pub(super) const NOT_SENT: &str = "not sent: ";
-
-/// Returns `token` for the value `"$token"`.
-fn referenced_field(value: &Data) -> Option<&str> {
-    value
-        .as_text()?
-        .strip_prefix('$')
-        .filter(|name| name.starts_with(|first: char| first.is_alphabetic() || first == '_'))
-}
-
-/// Replaces each `"$field"` in a value by the result of `find`. The error is the first field without a result.
-fn replace<'a, 'b>(value: &'a Data, find: &impl Fn(&str) -> Option<&'b Data>) -> Result<Data, &'a str> {
-    Ok(match (value, referenced_field(value)) {
-        (_, Some(name)) => find(name).ok_or(name)?.clone(),
-        (Data::List(items), _) => {
-            Data::list(items.iter().map(|item| replace(item, find)).collect::<Result<Vec<_>, _>>()?)
-        }
-        (Data::Map(fields), _) => Data::Map(
-            fields
-                .iter()
-                .map(|(name, item)| Ok((name.clone(), replace(item, find)?)))
-                .collect::<Result<_, &str>>()?,
-        ),
-        _ => value.clone(),
-    })
-}
-
-/// Replaces each `"$field"` by that field of the last response with it, for the same client and key.
-pub(super) fn fill<'a>(
-    operation: &Operation,
-    process: usize,
-    history: &'a [Invocation],
-) -> Result<Operation, Box<str>> {
-    let own = history.iter().rev().filter(|earlier| earlier.process == process);
-    let written = operation.value.get("key");
-    // A key such as `"$id"` comes from the response to a request without that key.
-    let key_field = written.and_then(referenced_field);
-    let given_key = |earlier: &'a Invocation| earlier.answer()?.get(key_field?);
-    let key = if key_field.is_some() { own.clone().find_map(given_key) } else { written };
-    let has_key = |earlier: &&'a Invocation| {
-        earlier.operation.value.get("key") == key
-            || given_key(earlier).is_some_and(|given| Some(given) == key)
-    };
-    let find = |name: &str| own.clone().filter(has_key).find_map(|earlier| earlier.answer()?.get(name));
-    let fields =
-        replace(&operation.value, &find).map_err(|name| format!("{NOT_SENT}\"${name}\" has no value"))?;
-    Ok(Operation::new(operation.f, fields))
-}
 
 pub(super) fn node_names(settings: &Settings) -> Vec<String> {
     settings.node_numbers().map(|node| settings.node_name(node)).collect()
@@ -108,8 +59,7 @@ impl Lists {
         // In a plan, the index and the random numbers would otherwise be those of its first lists.
         self.index = self.index.max(self.completed);
         let seed = Rng::with_seed(cx.rng.u64(..)).u32(..);
-        let needs_no_response = |request: &Operation| replace(&request.value, &|_| None).is_ok();
-        self.new_list(seed).pop_front().filter(needs_no_response)
+        self.new_list(seed).pop_front().filter(|request| !has_placeholder(request))
     }
 }
 

@@ -30,7 +30,7 @@ fn register(name: &str) -> Option<&'static dyn Workload> {
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     has_python
         .then(|| named(&path))
-        .inspect(|workload| workload.properties().program.unwrap().start().unwrap())
+        .inspect(|workload| workload.properties().program.unwrap().start(|_| {}).unwrap())
 }
 
 /// A read has only `from`, a write only `to`, and a cas both.
@@ -120,6 +120,8 @@ fn a_field_comes_from_the_key_that_a_response_has_given() {
         "put",
         Data::Map(vec![("key".into(), "$id".into()), ("token".into(), "$token".into())]),
     );
-    assert_eq!(requests::fill(&put, 0, &history[..2]).unwrap().value.get("token"), Some(&7_i64.into()));
-    assert!(requests::fill(&put, 0, &history).is_err());
+    let mut received = workload::placeholders::Received::default();
+    let filled = received.fill(&put, 0, &history[..2]).unwrap().unwrap();
+    assert_eq!(filled.value.get("token"), Some(&7_i64.into()));
+    assert!(received.fill(&put, 0, &history).is_err());
 }

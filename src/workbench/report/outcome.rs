@@ -21,6 +21,7 @@ use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Lines;
+use crate::workbench::workload::mistake::Mistake;
 use crate::workbench::world::Failure;
 
 pub(crate) const RESULTS: &str = "results.json";
@@ -37,6 +38,9 @@ pub(crate) struct Outcome {
     pub(crate) cut_short: Option<String>,
     pub(crate) workload: Checked,
     pub(crate) failure: Option<Ended>,
+    /// The mistake of the workload program that has kept the test from a verdict. Only `--json` prints it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) program_error: Option<Mistake>,
     /// Why a valid test fails a limit or a requirement of its task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) task_failure: Option<String>,
@@ -223,6 +227,18 @@ impl Outcome {
             latency_ms: millis(settings.latency.mean),
             nemesis: settings.faults.iter().map(|fault| fault.name().to_owned()).collect(),
             figures: figures(report, verdict),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the outcome of a test that a mistake of its workload program has ended.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn of_mistake(mistake: &Mistake) -> Self {
+        Self {
+            version: Some(VERSION),
+            cut_short: Some(mistake.problem.clone()),
+            program_error: Some(mistake.clone()),
+            figures: Map::from_iter([("valid".to_owned(), verdict_json(Verdict::Unknown))]),
             ..Self::default()
         }
     }

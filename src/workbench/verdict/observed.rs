@@ -15,6 +15,7 @@ const CHANGED_READ: &str = "the effect of a write";
 const FOREIGN_WRITE: &str = "a read of a value that another transaction wrote";
 const REMOTE_WRITE: &str = "a read of a value that a transaction on another node wrote";
 const REMOTE_ELEMENT: &str = "a dequeue of an element that was enqueued on another node";
+const SHARED_KEY: &str = "a key that two clients use";
 const COMMITTED_OFFSET: &str = "a committed offset above 0 in a response to list_committed_offsets";
 
 /// What a history shows. An effect that it cannot show, such as replication with one node, is in no list.
@@ -39,6 +40,7 @@ impl Observations {
         let mut observations = Self::default();
         if is_program(workload) {
             observations.successes(history);
+            observations.shared_key(history);
             return observations;
         }
         observations.any_write(history);
@@ -62,10 +64,27 @@ impl Observations {
         self.notes.push(format!("{NEVER_OBSERVED}{effect}{details}"));
     }
 
-    /// For a workload program, the only known effects are the successes of each type.
+    /// For a workload program, the success of each type is an effect.
     fn successes(&mut self, history: &[Invocation]) {
         for (kind, count) in count_successes(history) {
             self.add(&format!("a successful {kind}"), count > 0);
+        }
+    }
+
+    /// The effect is missing if each client of a workload program has keys of its own.
+    fn shared_key(&mut self, history: &[Invocation]) {
+        let sent = history.iter().filter(|invocation| invocation.was_sent() && !invocation.is_probe);
+        let keys =
+            sent.filter_map(|invocation| Some((invocation.operation.value.get("key")?, invocation.process)));
+        let mut first_users = HashMap::new();
+        for (key, process) in keys {
+            if *first_users.entry(key.with_sorted_maps().to_string()).or_insert(process) != process {
+                return self.observed.push(SHARED_KEY.to_owned());
+            }
+        }
+        // Requests without a key all work on the same data.
+        if !first_users.is_empty() {
+            self.add_missing(SHARED_KEY, "");
         }
     }
 

@@ -33,9 +33,12 @@ pub mod lin_kv;
 pub mod list_append;
 #[doc(hidden)]
 pub mod manual;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run workload programs"))]
+pub(crate) mod mistake;
 mod mutex;
 mod object;
 mod pictures;
+pub(crate) mod placeholders;
 mod plain_client;
 pub(crate) mod properties;
 pub mod queue;

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
 
 /// The properties of a workload. The type is not exported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +27,9 @@ pub struct Properties {
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run workload programs"))]
 pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
     /// Starts the program, if the user has named it. Each command does this before its first test.
-    fn start(&self) -> Result<(), String>;
+    ///
+    /// `print_note` gets a sentence about the first call that takes long.
+    fn start(&self, print_note: fn(&dyn fmt::Display)) -> Result<(), String>;
 
     /// Waits until the program responds. In real time, a slow start during a test would delay the clients.
     fn await_start(&self, settings: &Settings);
@@ -40,14 +42,6 @@ pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
 
     /// Checks an operation of a plan.
     fn operation(&self, kind: &str, fields: Data) -> Result<Operation, String>;
-
-    /// Returns an operation with the values of its `"$field"`s, or why the client of a process cannot send it.
-    fn fill(
-        &self,
-        operation: &Operation,
-        process: usize,
-        history: &[Invocation],
-    ) -> Result<Operation, Box<str>>;
 }
 
 /// Whether a checker needs the order of the operations in real time.

@@ -11,6 +11,7 @@ use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
+use crate::workbench::history::{Invocation, count_successes, count_unsent};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
 
@@ -60,6 +61,9 @@ pub(crate) struct Findings {
     /// For each type of request of a workload program, the number of checked responses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) steps: BTreeMap<String, usize>,
+    /// For each type, the number of requests that a `"$field"` has kept from being sent.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unsent: BTreeMap<String, usize>,
     /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     saved_failures: BTreeSet<(String, String, u64)>,
@@ -135,10 +139,10 @@ impl Findings {
         }
     }
 
-    pub(super) fn add_steps(&mut self, steps: BTreeMap<impl Into<String>, usize>) {
-        for (kind, count) in steps {
-            add_count(&mut self.steps, kind.into(), count);
-        }
+    /// Adds the checked responses and the unsent requests of a workload program.
+    pub(super) fn add_requests(&mut self, history: &[Invocation]) {
+        add_all(&mut self.steps, count_successes(history));
+        add_all(&mut self.unsent, count_unsent(history));
     }
 
     /// Adds effects that a seed has shown. Each effect that seeds have missed, and none has shown, is a gap.
@@ -186,7 +190,8 @@ impl Findings {
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.has_unchecked_refusals |= shard.has_unchecked_refusals;
         self.effects.add(shard.effects);
-        self.add_steps(shard.steps);
+        add_all(&mut self.steps, shard.steps);
+        add_all(&mut self.unsent, shard.unsent);
         self.gaps.extend(shard.gaps);
         self.add_handling(shard.handling);
         for (effect, seeds) in shard.unobserved {
@@ -237,6 +242,12 @@ impl Findings {
             _ if self.failures.has_confirmed() => Verdict::Invalid,
             _ => Verdict::Unknown,
         }
+    }
+}
+
+fn add_all(counts: &mut BTreeMap<String, usize>, added: BTreeMap<impl Into<String>, usize>) {
+    for (key, count) in added {
+        add_count(counts, key.into(), count);
     }
 }
 

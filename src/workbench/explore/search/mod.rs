@@ -55,7 +55,6 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::history::count_successes;
 use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
@@ -289,7 +288,7 @@ impl<'a, O: Observer> Search<'a, O> {
         state.findings.add_counts(&tried);
         state.findings.add_handling(handling);
         if is_program(plan.workload) {
-            state.findings.add_steps(count_successes(run.world.history()));
+            state.findings.add_requests(run.world.history());
         }
         if !plan.may_be_reduced() {
             state.findings.add_observed(observed);

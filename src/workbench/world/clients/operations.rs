@@ -11,6 +11,7 @@ use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Operation, Outcome};
 use crate::workbench::text::format::thousands;
 use crate::workbench::workload::Generator;
+use crate::workbench::workload::placeholders::Received;
 
 /// See the [module](self).
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct Operations {
     pub(super) history: Vec<Invocation>,
     /// The operations with a `"$field"` as a plan needs them, by their index in the history.
     pub(crate) templates: BTreeMap<usize, Operation>,
+    /// The values for their `"$field"`s.
+    pub(super) received: Received,
     /// The number of operations before the [last writes](super::last_write), if these have begun.
     closed_at: Option<usize>,
     /// The outcome that an operation has while it is open. The next operation reuses its memory.
@@ -43,12 +46,13 @@ const LONG_LIST_MIN: usize = 100;
 const LISTS_PER_SHARE: usize = 32;
 
 impl Operations {
-    pub(super) const fn new(rng: Rng, generator: Box<dyn Generator>) -> Self {
+    pub(super) fn new(rng: Rng, generator: Box<dyn Generator>) -> Self {
         Self {
             generator,
             rng,
             history: Vec::new(),
             templates: BTreeMap::new(),
+            received: Received::default(),
             closed_at: None,
             unfinished: None,
             phase_start: 0,

@@ -95,7 +95,7 @@ impl Clients {
     /// Adds an operation to the history and takes its first step.
     pub(super) fn invoke(&mut self, cluster: &mut Cluster, worker: usize, mut operation: Operation) {
         let Worker { process, node, ref mut client, .. } = self.workers[worker];
-        let Operations { history, unfinished, templates, .. } = &mut self.operations;
+        let Operations { history, unfinished, templates, received, .. } = &mut self.operations;
         let invocation = history.len();
 
         let mut obstacle = None;
@@ -104,9 +104,9 @@ impl Clients {
                 self.phase = Phase::Done;
                 return;
             }
-            match program.fill(&operation, process, history) {
-                Ok(filled) if filled == operation => {}
-                Ok(filled) => drop(templates.insert(invocation, mem::replace(&mut operation, filled))),
+            match received.fill(&operation, process, history) {
+                Ok(None) => {}
+                Ok(Some(filled)) => drop(templates.insert(invocation, mem::replace(&mut operation, filled))),
                 Err(reason) => obstacle = Some(reason),
             }
         }
