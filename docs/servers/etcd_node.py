@@ -1,7 +1,7 @@
-"""etcd as a node for the workload lin-kv. With --serializable, a member reads its own state. Other arguments are passed to etcd."""
+"""etcd as a node for the workload lin-kv. Unknown arguments are passed to etcd."""
 
+import argparse
 import json
-import sys
 import time
 from base64 import b64decode, b64encode
 from contextlib import closing, suppress
@@ -12,18 +12,24 @@ from adapter import DATA, Body, Handler, error, host, run, start
 
 CLIENT_PORT, PEER_PORT = 23790, 23800
 NO_SUCH_KEY, OTHER_VALUE = 20, 22
-SERIALIZABLE = "--serializable"
+
+parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+parser.add_argument("--serializable", action="store_true", help="a member reads its own state")
+parser.add_argument("--old", default="etcd", help="the program of the first start")
+parser.add_argument("--new", help="the program after each restart, if it differs")
+OPTIONS, ETCD_ARGUMENTS = parser.parse_known_args()
 
 
 def set_up(node: str, nodes: list[str]) -> Handler:
     is_first_start = not Path(DATA, "etcd").exists()
+    program = OPTIONS.old if is_first_start else OPTIONS.new or OPTIONS.old
     client_url, peer_url = (f"http://{host(node)}:{port}" for port in (CLIENT_PORT, PEER_PORT))
     members = ",".join(f"{member}=http://{host(member)}:{PEER_PORT}" for member in nodes)
     start(
-        *("etcd", "--name", node, "--data-dir", f"{DATA}/etcd", "--initial-cluster", members),
+        *(program, "--name", node, "--data-dir", f"{DATA}/etcd", "--initial-cluster", members),
         *("--listen-client-urls", client_url, "--advertise-client-urls", client_url),
         *("--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url),
-        *(argument for argument in sys.argv[1:] if argument != SERIALIZABLE),
+        *ETCD_ARGUMENTS,
     )
     # After a restart, the other members can be down for longer than `init` may take.
     if is_first_start:
@@ -55,7 +61,7 @@ def translate(address: str, request: Body) -> Body:
         result = call(address, "kv/txn", {"compare": [compare], "success": [put]})
         return {} if result.get("succeeded") else error(OTHER_VALUE, "the key has another value")
 
-    found = call(address, "kv/range", {"key": key, "serializable": SERIALIZABLE in sys.argv}).get("kvs")
+    found = call(address, "kv/range", {"key": key, "serializable": OPTIONS.serializable}).get("kvs")
     if found:
         return {"value": json.loads(b64decode(found[0]["value"]))}
     return {"value": request["default"]} if "default" in request else error(NO_SUCH_KEY, "no such key")

@@ -14,24 +14,24 @@ use crate::cli::job::result_files::protect_report;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_summary, full_lines, meaning};
-use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status, with_flag};
+use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verdict_status, with_flag};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded};
-use crate::workbench::report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::properties::Initial;
 use crate::workbench::workload::{self, ALL, Workload, properties};
+use crate::workbench::{program, report};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct CheckArgs {
-    /// Workload of the history
+    /// Workload of the history, or the path of your own workload program, such as ./model.py
     #[arg(short, long, value_parser = workloads(&workload::ALL))]
     workload: Named,
     /// History: EDN or JSON of Jepsen, Maelstrom, Elle, elle-cli or Knossos, Jepsen's log, or history.jsonl; - for stdin
@@ -98,6 +98,8 @@ const EXAMPLES: &str = "Examples:
     messenger check -w kafka store/latest/history.edn
   Draw a timeline of a linearizability test:
     messenger check -w lin-kv history.json --report page
+  Check a history with your own model:
+    messenger check -w ./model.py history.edn
   Convert a history of `messenger test` for Jepsen:
     messenger check -w broadcast store/latest/history.jsonl --edn > history.edn
 
@@ -123,6 +125,9 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
 
+    if let Some(program) = properties(args.workload.0).program {
+        program.start(print_note).map_err(invalid)?;
+    }
     if let Some(folder) = &args.report {
         fs::create_dir_all(folder).map_err(with_path(folder)).map_err(with_flag("--report"))?;
     }
@@ -131,6 +136,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let history_count = histories.len();
     let names = Arc::new(names);
     let (index, judgement) = Judgement::of_file(&histories, args.workload.0, &settings, &names);
+    program::check()?;
     let (key, history) = histories.swap_remove(index);
     // A report needs the memory of the other histories.
     drop(histories);

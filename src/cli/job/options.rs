@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser, ValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, Args, Command, Id};
 use log::LevelFilter;
@@ -398,11 +398,8 @@ pub(in crate::cli) fn program(name: PathBuf) -> PathBuf {
 /// Sets the workloads that `-w` accepts in each subcommand.
 pub(in crate::cli) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
     for name in ["test", "explore", "check"] {
-        let parser: ValueParser = if name == "check" {
-            workloads(&workload::checkable(all)).into()
-        } else {
-            NameOrPath(workloads(all)).into()
-        };
+        let names = if name == "check" { workloads(&workload::checkable(all)) } else { workloads(all) };
+        let parser = NameOrPath(names);
         command = command.mut_subcommand(name, |subcommand| {
             subcommand.mut_arg("workload", |arg| arg.value_parser(parser))
         });

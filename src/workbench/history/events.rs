@@ -1,6 +1,6 @@
 //! The invocations and completions of a history in the order of time, and their lines in `history.jsonl`.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{self, Write};
 
 use foldhash::fast::RandomState;
@@ -24,10 +24,19 @@ pub(crate) const VERSION: i64 = 1;
 /// If the writer fails.
 #[doc(hidden)]
 pub fn write_jsonl(history: &[Invocation], out: &mut impl Write) -> io::Result<()> {
+    write_jsonl_with_clients(history, &BTreeMap::new(), out)
+}
+
+/// Like [`write_jsonl`], and names the clients of these processes.
+pub(crate) fn write_jsonl_with_clients(
+    history: &[Invocation],
+    clients: &BTreeMap<usize, usize>,
+    out: &mut impl Write,
+) -> io::Result<()> {
     let mut line = Vec::new();
     for (index, event) in events(history).enumerate() {
         line.clear();
-        event.write(index, &mut line);
+        event.write(index, clients.get(&event.invocation.process).copied(), &mut line);
         out.write_all(&line)?;
     }
     Ok(())
@@ -122,13 +131,16 @@ impl<'a> Event<'a> {
         self.error.is_some() && matches!(self.invocation.outcome, Outcome::Silence { .. })
     }
 
-    fn write(&self, index: usize, line: &mut Vec<u8>) {
+    fn write(&self, index: usize, client: Option<usize>, line: &mut Vec<u8>) {
         let Invocation { process, node, operation, is_final, is_probe, .. } = self.invocation;
         line.extend_from_slice(br#"{"index":"#);
         index.write_json(line);
         write_field("time", &(1_000 * self.at.as_micros()), line);
         write_field("type", self.kind, line);
         write_field("process", process, line);
+        if let Some(client) = client {
+            write_field("client", &Address::Client(client), line);
+        }
         if *node != UNKNOWN_NODE {
             write_field("node", &Address::Node(*node), line);
         }

@@ -18,6 +18,7 @@
 //! | `time` | nanoseconds since the start of the nodes, a whole number of microseconds |
 //! | `type` | `invoke`, or the result: `ok` (took effect), `fail` (did not take effect) or `info` (indeterminate) |
 //! | `process` | the process, which has one operation at a time, and no further operations after an `info` |
+//! | `client` | the name of its client, only for a workload program, whose `step` gets that name |
 //! | `node` | the node that got the request |
 //! | `f` | the kind of operation |
 //! | `value` | the result in a line with `ok`, the argument of the request in all other lines |
@@ -41,7 +42,7 @@ mod names;
 mod operation;
 
 pub use self::events::write_jsonl;
-pub(crate) use self::events::{CUT, Event, VERSION, events};
+pub(crate) use self::events::{CUT, Event, VERSION, events, write_jsonl_with_clients};
 pub use self::names::Names;
 pub(crate) use self::operation::WrongResponses;
 #[cfg(all(unix, feature = "cli"))]

@@ -47,6 +47,10 @@ impl Names {
         Self { clients, ..Self::default() }
     }
 
+    pub(crate) fn set_client(&mut self, process: usize, client: usize) {
+        self.clients.insert(process, client);
+    }
+
     /// The client of a process: `c12`, or its name in a recorded history.
     pub fn client(&self, process: usize) -> String {
         match i64::try_from(process) {

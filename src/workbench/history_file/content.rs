@@ -1,7 +1,7 @@
 //! Compares a completion with the open invocations of a file without processes.
 
 use super::event::Event;
-use super::{queues, registers, shape};
+use super::{queues, registers, shape, values};
 use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::workload::properties::Form;
@@ -27,6 +27,10 @@ impl Content {
         let (key, value) = match properties(workload).form {
             Form::Registers => registers::convert_event(f, event, has_keys, names),
             Form::Queues => (queues::field_key(event, names), event.value.clone()),
+            // The fields of a response need not be those of its request.
+            Form::Fields => {
+                (event.value.get("key").or(event.key()).map(|key| values::number(key, names)), Data::Null)
+            }
             _ => shape::convert(workload, f, &event.value, names),
         };
         Self { f, key, value }

@@ -5,7 +5,7 @@ use super::time::{BILLION, Time, decimal};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, NO_ANSWER};
+use crate::workbench::history::{ErrorKind, NO_ANSWER, NOT_SENT};
 
 /// An invocation or a completion of an operation.
 #[derive(Debug, Default)]
@@ -19,6 +19,8 @@ pub(super) struct Event {
     pub(super) process: Process,
     /// The kind of operation, if there is one.
     pub(super) f: Option<Box<str>>,
+    /// The same with the case of its letters, and without an alias.
+    pub(super) written_f: Option<Box<str>>,
     pub(super) value: Data,
     pub(super) time: Option<Time>,
     pub(super) node: Option<usize>,
@@ -68,7 +70,9 @@ impl Event {
                 }
                 ("process", value) => event.process = process(&value)?,
                 ("f" | "time" | "error", Data::Null) => {}
-                ("f", Data::Text(text)) => event.f = Some(word(&text).into()),
+                ("f", Data::Text(text)) => {
+                    (event.f, event.written_f) = (Some(word(&text).into()), Some(text))
+                }
                 ("f", other) => event.f = Some(other.to_string().into()),
                 ("value", value) => event.value = value,
                 ("time", value) => event.time = Some(time(&value)?),
@@ -92,6 +96,18 @@ impl Event {
             event.is_final = true;
         }
         Ok(event)
+    }
+
+    /// The kind of operation as a workload program gets it.
+    pub(super) fn exact_f(&self) -> Option<&str> {
+        let written = self.written_f.as_deref().map(|f| f.trim().trim_start_matches(':'));
+        written.or(self.f.as_deref())
+    }
+
+    /// The number of the client, which the history of a workload program has beside the process.
+    pub(super) fn client(&self) -> Option<usize> {
+        let (_, name) = self.more.iter().find(|(field, _)| &**field == "client")?;
+        name.as_text()?.strip_prefix('c')?.parse().ok()
     }
 
     /// The field `key`, unless it is missing or nil.
@@ -159,6 +175,9 @@ pub(super) fn reason_in_value(value: &Data) -> Option<Reason> {
 fn error_kind(reason: &str) -> Option<ErrorKind> {
     if matches!(reason, "empty" | "exhausted") {
         return Some(ErrorKind::QueueEmpty);
+    }
+    if reason.strip_prefix(NOT_SENT).is_some_and(|rest| rest.starts_with("\"$")) {
+        return Some(ErrorKind::NotSent);
     }
     let (code, _) = reason.strip_prefix("error ")?.split_once(": ")?;
     code.parse().ok().map(|code| ErrorKind::Code(ErrorCode(code)))

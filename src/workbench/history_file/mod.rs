@@ -66,6 +66,7 @@ pub use self::pairing::Recorded;
 pub(crate) use self::pairing::recorded_error;
 use self::records::{Record, Records};
 pub use self::write::write_edn;
+pub(crate) use self::write::write_edn_with_clients;
 use crate::json::parser::Parser;
 use crate::workbench::history::Invocation;
 pub use crate::workbench::history::Names;

@@ -134,7 +134,14 @@ impl<'a> Pairing<'a> {
         let f = if step.is_some() { Step::KIND } else { self.kind(&event)? };
 
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
-        event.value = shape::with_key(self.workload, value, event.key(), &self.names);
+        event.value = match self.form {
+            // The key belongs to the request. A file can have only completions.
+            Form::Fields if event.completion.is_none() || !self.has_invocations => {
+                shape::fields(value, event.key())
+            }
+            Form::Fields => shape::fields(value, None),
+            _ => shape::with_key(self.workload, value, event.key(), &self.names),
+        };
         if let Some(step) = step {
             event.value = step.delta(event.value);
         }
@@ -145,6 +152,9 @@ impl<'a> Pairing<'a> {
         }
 
         let process = self.process_number(&event.process);
+        if let (Form::Fields, Some(process), Some(client)) = (self.form, process, event.client()) {
+            self.names.set_client(process, client);
+        }
         match event.completion {
             None => self.invoke(process, f, event)?,
             Some(completion) => self.complete(process, f, completion, event)?,
@@ -195,6 +205,12 @@ impl<'a> Pairing<'a> {
 
     /// Returns the workload's name for the operation of an event.
     fn kind(&self, event: &Event) -> Result<&'static str, InvalidEvent> {
+        if let Some(program) = properties(self.workload).program {
+            let f = event.exact_f().ok_or_else(|| InvalidEvent::new("an operation with f", "one without"))?;
+            return program
+                .recorded_kind(f)
+                .map_err(|expected| InvalidEvent::new(expected, format!("{f:?}")));
+        }
         shape::kind(&self.kinds, event.f.as_deref()).ok_or_else(|| {
             let found = event.f.as_ref().map_or_else(|| "none".to_owned(), |f| format!("{f:?}"));
             InvalidEvent::new(format!("f to be {}", self.kinds.join(" or ")), found)

@@ -77,9 +77,26 @@ pub(super) fn with_key(workload: &dyn Workload, value: Data, key: Option<&Data>,
     let is_missing = match properties(workload).form {
         Form::Registers | Form::Object { .. } => value.as_text() == Some("") && !names.has(&value),
         Form::OwnWithKey => false,
-        Form::Transactions | Form::Bank | Form::Queues | Form::Own => return value,
+        Form::Transactions | Form::Bank | Form::Queues | Form::Fields | Form::Own => return value,
     };
     Data::list([key.clone(), if is_missing { Data::Null } else { value }])
+}
+
+/// Returns a value as the fields of a body. `key` is the field of its event, which a field of the value overrides.
+pub(super) fn fields(value: Data, key: Option<&Data>) -> Data {
+    let with_name = |(name, value): (Data, Data)| match name {
+        Data::Text(_) => (name, value),
+        other => (other.to_string().as_str().into(), value),
+    };
+    let own_key = value.get("key").is_some();
+    let mut fields = match value {
+        Data::Map(fields) => fields.into_iter().map(with_name).collect(),
+        other => vec![("value".into(), other)],
+    };
+    if let (Some(key), false) = (key, own_key) {
+        fields.insert(0, ("key".into(), key.clone()));
+    }
+    Data::Map(fields)
 }
 
 /// Converts the value of an invocation to an operation of the workload.
@@ -163,7 +180,7 @@ pub(super) fn convert(workload: &dyn Workload, f: &str, value: &Data, names: &mu
             (key, if has_elements { numbers(value, names) } else { integers(value) })
         }
         Form::Bank => (None, integers(value)),
-        Form::Queues | Form::OwnWithKey | Form::Own => (None, value.clone()),
+        Form::Queues | Form::OwnWithKey | Form::Fields | Form::Own => (None, value.clone()),
     }
 }
 

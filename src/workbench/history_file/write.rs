@@ -1,5 +1,6 @@
 //! Writes histories as Jepsen does.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::mem;
 
@@ -16,10 +17,25 @@ use crate::workbench::workload::Workload;
 /// # Errors
 /// If the writer fails.
 pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
+    write_edn_with_clients(history, workload, &BTreeMap::new(), out)
+}
+
+/// Like [`write_edn`], and names the clients of these processes.
+pub(crate) fn write_edn_with_clients(
+    history: &[Invocation],
+    workload: &dyn Workload,
+    clients: &BTreeMap<usize, usize>,
+    out: &mut impl Write,
+) -> io::Result<()> {
     let mut line = Vec::new();
     for (index, event) in history::events(history).enumerate() {
         line.clear();
         write_event(index, &event, workload, &mut line)?;
+        if let Some(&client) = clients.get(&event.invocation.process) {
+            line.extend_from_slice(b", :client ");
+            Address::Client(client).write_json(&mut line);
+        }
+        line.extend_from_slice(b"}\n");
         out.write_all(&line)?;
     }
     Ok(())
@@ -53,6 +69,7 @@ fn add_key(key: i64, history: &mut [Invocation]) {
     }
 }
 
+/// Writes an event without the closing brace.
 fn write_event(
     index: usize,
     event: &Event<'_>,
@@ -97,7 +114,6 @@ fn write_event(
     if invocation.is_probe {
         line.extend_from_slice(b", :probe? true");
     }
-    line.extend_from_slice(b"}\n");
     Ok(())
 }
 

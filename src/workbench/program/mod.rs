@@ -17,14 +17,14 @@ use std::{fmt, io};
 
 pub(crate) use self::checker::{describe_steps, describe_unsent};
 use self::process::{Pool, lock};
-use self::protocol::Program;
+use self::protocol::{Program, TYPES_MAX};
 pub(crate) use self::requests::describe;
 use self::requests::{Caller, Lists};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::workload::lin_kv::LinKv;
-use crate::workbench::workload::properties::{Programmed, Properties};
+use crate::workbench::workload::properties::{Form, Programmed, Properties};
 use crate::workbench::workload::{self, Client, Finding, Generator, Rpc, Workload};
 
 /// The programs that flags and plans have named. A plan needs a workload that lives for ever.
@@ -107,6 +107,10 @@ impl Programmed for Program {
         is_path(path) && name_of(Path::new(path)) == self.name
     }
 
+    fn recorded_kind(&self, f: &str) -> Result<&'static str, String> {
+        self.any_rpc(f).map(|rpc| rpc.request).ok_or_else(|| format!("at most {TYPES_MAX} different f"))
+    }
+
     fn operation(&self, kind: &str, fields: workload::Data) -> Result<Operation, String> {
         self.check_request(kind, fields)
     }
@@ -122,7 +126,7 @@ impl Workload for ProgramWorkload {
     }
 
     fn properties(&self) -> Properties {
-        Properties { program: Some(self.0), ..Properties::default() }
+        Properties { program: Some(self.0), form: Form::Fields, ..Properties::default() }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -25,7 +25,7 @@ const REPEATED_STEP: usize = 1;
 const IMPURE: &str = "the same call had two results; a result has to depend only on its call, with random numbers from its seed";
 
 /// Maximum types of requests, and maximum bytes of each.
-const TYPES_MAX: usize = 100;
+pub(super) const TYPES_MAX: usize = 100;
 const TYPE_MAX: usize = 64;
 
 /// The fields of a body that belong to Maelstrom's protocol.
@@ -108,10 +108,6 @@ impl Program {
     }
 
     pub(super) fn rpc(&self, kind: &str) -> Result<&'static Rpc, String> {
-        let mut rpcs = lock(&self.rpcs);
-        if let Some(&known) = rpcs.iter().find(|known| known.request == kind) {
-            return Ok(known);
-        }
         if kind == "init" {
             return Err("a request has the type init, which only the test sends".to_owned());
         }
@@ -122,13 +118,23 @@ impl Program {
                 "a request has an invalid type: expected 1 to {TYPE_MAX} letters, digits, _, - and ."
             ));
         }
+        self.any_rpc(kind)
+            .ok_or_else(|| format!("the requests have too many types: the maximum is {TYPES_MAX}"))
+    }
+
+    /// Like [`rpc`](Self::rpc), for a type of any spelling. Returns `None` if there are too many types.
+    pub(super) fn any_rpc(&self, kind: &str) -> Option<&'static Rpc> {
+        let mut rpcs = lock(&self.rpcs);
+        if let Some(&known) = rpcs.iter().find(|known| known.request == kind) {
+            return Some(known);
+        }
         if rpcs.len() == TYPES_MAX {
-            return Err(format!("the requests have too many types: the maximum is {TYPES_MAX}"));
+            return None;
         }
         let rpc =
             &*Box::leak(Box::new(Rpc::with_any_fields(kind.to_owned().leak(), format!("{kind}_ok").leak())));
         rpcs.push(rpc);
-        Ok(rpc)
+        Some(rpc)
     }
 
     pub(super) fn step(&self, call: &str) -> Option<StepResult> {
@@ -230,7 +236,9 @@ pub(super) fn step_call(invocation: &Invocation, state: &str, names: &Names) -> 
     let Invocation { process, operation, interval, .. } = invocation;
     let body = |kind: &str, value: &Data| {
         let fields = if let Data::Map(fields) = value { &fields[..] } else { &[] };
-        Data::Map([&[("type".into(), kind.into())], fields].concat())
+        // A recorded value can have a field `type` of its own.
+        let others = fields.iter().filter(|(name, _)| name.as_text() != Some("type")).cloned();
+        Data::Map([("type".into(), kind.into())].into_iter().chain(others).collect())
     };
     let request = body(operation.f, &operation.value);
     let response =

@@ -11,8 +11,9 @@ use crate::workbench::events::record;
 use crate::workbench::events::write::write_events;
 use crate::workbench::events::{Event, EventKind, events};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, Invocation, write_jsonl};
-use crate::workbench::history_file::write_edn;
+use crate::workbench::history::{CUT, Invocation, write_jsonl_with_clients};
+use crate::workbench::history_file::write_edn_with_clients;
+use crate::workbench::workload::is_program;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -45,14 +46,18 @@ const UNCHECKED_RESULTS: &str = r#"{
 pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     let operations = operations_to_write(world);
     let is_whole = world.history().len() <= OPERATIONS_MAX;
+    // The `step` of a workload program gets the names of the clients, so a later check needs them.
+    let clients = if is_program(world.workload()) { world.clients() } else { &BTreeMap::new() };
 
     let jsonl = write_buffered(&folder.join("history.jsonl"), |file| {
         let cut_line = format!(r#"{{"type":"info","process":"nemesis","f":"{CUT}","value":null}}"#);
-        write_history(file, is_whole, &cut_line, |file| write_jsonl(&operations, file))
+        write_history(file, is_whole, &cut_line, |file| write_jsonl_with_clients(&operations, clients, file))
     });
     let edn = write_buffered(&folder.join("history.edn"), |file| {
         let cut_line = format!("{{:type :info, :process :nemesis, :f :{CUT}, :value nil}}");
-        write_history(file, is_whole, &cut_line, |file| write_edn(&operations, world.workload(), file))
+        write_history(file, is_whole, &cut_line, |file| {
+            write_edn_with_clients(&operations, world.workload(), clients, file)
+        })
     });
     let journal = write_buffered(&folder.join("journal.jsonl"), |file| write_journal(world, file));
     let list = events(world);

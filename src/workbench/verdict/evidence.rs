@@ -75,8 +75,8 @@ pub(super) fn unobserved_writes<'a>(
         Form::OwnWithKey => results.any(|(_, result)| {
             result.item(1).is_some_and(|string| string.as_text().is_some_and(|text| !text.is_empty()))
         }),
-        // The checkers of sets, transactions and logs have this rule themselves.
-        Form::Object { has_elements: true } | Form::Transactions | Form::Own => return None,
+        // The checkers of sets, transactions and logs have this rule themselves. The writes of a program are unknown.
+        Form::Object { has_elements: true } | Form::Transactions | Form::Fields | Form::Own => return None,
     };
     (!is_observed).then(|| {
         let kinds: BTreeSet<_> = writes.map(|write| write.operation.f).collect();

@@ -254,10 +254,13 @@ impl Judgement {
         let mut notes = Vec::new();
         if verdict == Verdict::Valid && faults.is_none() {
             let unordered = order::missing(workload, settings, &names);
-            if let Some(reason) = unordered.or_else(|| evidence::missing(history, workload)) {
+            // The checker of a workload program has its own rules, which are the same in a test.
+            let has_own_rules = is_program(workload);
+            let missing = || if has_own_rules { None } else { evidence::missing(history, workload) };
+            if let Some(reason) = unordered.or_else(missing) {
                 verdict = Verdict::Unknown;
                 notes.push(reason);
-            } else {
+            } else if !has_own_rules {
                 notes.extend(evidence::kinds_without_success(history, workload));
             }
         }

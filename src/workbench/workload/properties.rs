@@ -40,6 +40,9 @@ pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
     /// Whether the field `workload` of a plan stands for this program.
     fn is_at(&self, path: &str) -> bool;
 
+    /// Returns the kind of an operation in a recorded history, or what was expected.
+    fn recorded_kind(&self, f: &str) -> Result<&'static str, String>;
+
     /// Checks an operation of a plan.
     fn operation(&self, kind: &str, fields: Data) -> Result<Operation, String>;
 }
@@ -70,6 +73,12 @@ pub(crate) enum Form {
     Queues,
     /// The workload's own form `[key, value]`. A file can have the key in a separate field.
     OwnWithKey,
+    /// The fields of a body, for a workload program. Any other value becomes the field `value`.
+    #[cfg_attr(
+        not(all(unix, feature = "cli")),
+        allow(dead_code, reason = "only commands run workload programs")
+    )]
+    Fields,
     /// Only the workload's own form.
     #[default]
     Own,

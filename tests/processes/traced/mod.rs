@@ -17,6 +17,7 @@ mod library_node;
 mod logs;
 mod moment;
 mod origins;
+mod own_model;
 mod own_workload;
 mod power_loss;
 mod remains;

@@ -12,7 +12,7 @@ use crate::support::{installed, kill, messenger, numbered_folder, python, run_in
 const PAGE: &str = include_str!("../../../docs/own-workload.md");
 const STARTER: &str = include_str!("../../../src/cli/new/python/node.py");
 const FLAGS: &str = "--sim --bin ./node.py";
-const TEST: &str = "test -w ./w.py --node-count 1 --time-limit 2 --seed 1 --sim --bin ./node.py";
+pub(super) const TEST: &str = "test -w ./w.py --node-count 1 --time-limit 2 --seed 1 --sim --bin ./node.py";
 const SEARCH: &str = "explore -w ./w.py --node-count 1 --nemesis none --time-limit 1 --rate 20 --seeds 4 --regressions saved --bin ./node.py";
 
 /// It responds with the fields of the request, or with the error in its field `code`.
@@ -25,11 +25,11 @@ for line in sys.stdin:
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=body)), flush=True)
 ";
 
-const GET: &str = "{'requests': [{'type': 'get'}]}";
-const ACCEPT: &str = "{'state': 1}";
+pub(super) const GET: &str = "{'requests': [{'type': 'get'}]}";
+pub(super) const ACCEPT: &str = "{'state': 1}";
 
 /// Writes the node, and a program with an expression for each call. It records the ids of its processes in `pids`.
-fn with_program(generate: &str, step: &str) -> Option<PathBuf> {
+pub(super) fn with_program(generate: &str, step: &str) -> Option<PathBuf> {
     let root = numbered_folder();
     python(&root.join("node.py"), MIRROR)?;
     let program = format!(
@@ -46,7 +46,7 @@ time.sleep(100)
 }
 
 #[track_caller]
-fn assert_has(output: &str, parts: &[&str]) {
+pub(super) fn assert_has(output: &str, parts: &[&str]) {
     assert!(parts.iter().all(|part| output.contains(part)), "{parts:?} are not in {output}");
 }
 

@@ -1,6 +1,7 @@
 //! Redis and etcd behind the adapters of `docs/servers.md`.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::support::{folder, installed, interpreter, messenger, run_text};
@@ -80,6 +81,30 @@ fn only_the_serializable_reads_of_etcd_are_stale() {
     let options = format!("{options} --test-count 10");
     let (status, output) = test(&options, &["etcd_node.py", "--serializable"]).unwrap();
     assert!(status == 1 && output.contains("not linearizable"), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn etcd_runs_its_new_program_after_a_restart() {
+    let store = folder("etcd-upgrade");
+    let [old, new] = ["old", "new"].map(|name| {
+        let path = store.join(name);
+        fs::write(&path, format!("#!/bin/sh\necho the {name} program >&2\nexec etcd \"$@\"\n")).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        path.to_str().unwrap().to_owned()
+    });
+    let options = "test --hosts -w lin-kv --time-limit 6 --rate 10 --seed 1";
+    let adapter = ["etcd_node.py", "--old", &old, "--new", &new];
+    let Some((status, output)) = run("etcd", options, &["kill n1 at 2s for 0.5s"], &adapter, &store) else {
+        return;
+    };
+    assert_eq!(status, 0, "{output}");
+
+    let starts = |node| {
+        let log = fs::read_to_string(store.join(format!("latest/node-logs/{node}.log"))).unwrap();
+        ["the old program", "the new program"].map(|line| log.matches(line).count())
+    };
+    assert_eq!(["n0", "n1"].map(starts), [[1, 0], [1, 1]]);
 }
 
 #[test]
