@@ -47,6 +47,10 @@ impl Names {
         Self { clients, ..Self::default() }
     }
 
+    pub(crate) const fn clients(&self) -> &BTreeMap<usize, usize> {
+        &self.clients
+    }
+
     pub(crate) fn set_client(&mut self, process: usize, client: usize) {
         self.clients.insert(process, client);
     }

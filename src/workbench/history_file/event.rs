@@ -71,7 +71,7 @@ impl Event {
                 ("process", value) => event.process = process(&value)?,
                 ("f" | "time" | "error", Data::Null) => {}
                 ("f", Data::Text(text)) => {
-                    (event.f, event.written_f) = (Some(word(&text).into()), Some(text))
+                    (event.f, event.written_f) = (Some(word(&text).into()), Some(text));
                 }
                 ("f", other) => event.f = Some(other.to_string().into()),
                 ("value", value) => event.value = value,

@@ -135,10 +135,7 @@ impl<'a> Pairing<'a> {
 
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = match self.form {
-            // The key belongs to the request. A file can have only completions.
-            Form::Fields if event.completion.is_none() || !self.has_invocations => {
-                shape::fields(value, event.key())
-            }
+            // `push` adds the key, which belongs to the request.
             Form::Fields => shape::fields(value, None),
             _ => shape::with_key(self.workload, value, event.key(), &self.names),
         };
@@ -275,9 +272,15 @@ impl<'a> Pairing<'a> {
     }
 
     /// Adds an open operation for its first event.
-    fn push(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
+    fn push(
+        &mut self,
+        process: Option<usize>,
+        f: &'static str,
+        mut event: Event,
+    ) -> Result<(), InvalidEvent> {
         match self.form {
             Form::Registers => self.key_check.add(f, &event),
+            Form::Fields => event.value = shape::fields(mem::take(&mut event.value), event.key()),
             Form::Queues => {
                 let drain = process.and_then(|process| self.outer.get(&process));
                 let of_drain = drain.and_then(|&index| self.queue_keys[index]);

@@ -54,7 +54,7 @@ impl Recorded {
 
         // Two operations of a process can begin in the same microsecond.
         merged.sort_by_cached_key(|invocation| (invocation.interval.invoked, invocation.interval.completed));
-        write_edn(&self.names.history(&merged), workload, out)
+        write_edn_with_clients(&self.names.history(&merged), workload, self.names.clients(), out)
     }
 }
 
@@ -86,8 +86,14 @@ fn write_event(
     line.extend_from_slice(kind.as_bytes());
     line.extend_from_slice(b", :process ");
     invocation.process.write_json(line);
-    line.extend_from_slice(b", :f :");
-    line.extend_from_slice(f.as_bytes());
+    line.extend_from_slice(b", :f ");
+    // The operations of a workload program can have any name.
+    if !f.is_empty() && f.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_?!./".contains(&byte)) {
+        line.push(b':');
+        line.extend_from_slice(f.as_bytes());
+    } else {
+        write_text(f, line);
+    }
     line.extend_from_slice(b", :value ");
 
     let micro_operations = if matches!(f, "txn" | "send" | "poll") { &MICRO_OPERATIONS[..] } else { &[] };

@@ -61,8 +61,8 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
         match find_order(&operations, &mut group) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
-            Order::LimitReached(furthest) if !program.has_ended() => {
-                undecided.push(group.describe_limit(key.as_deref(), furthest.as_ref()));
+            Order::LimitReached(limit, furthest) if !program.has_ended() => {
+                undecided.push(group.describe_limit(key.as_deref(), limit, furthest));
             }
             _ => undecided.push("the workload program has not finished its steps".to_owned()),
         }

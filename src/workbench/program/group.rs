@@ -7,13 +7,12 @@ use super::protocol::{Program, StepResult, step_call};
 use super::requests;
 use crate::json::text::beginning;
 use crate::workbench::checker::UNKNOWN_NODE;
-use crate::workbench::checker::linearizable::stepped::{Judged, Object, STATES_MAX, State, Stepped, Stuck};
+use crate::workbench::checker::linearizable::stepped::{
+    Judged, Limit, MEBIBYTES_MAX, Object, State, Stepped, Stuck,
+};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::text::format::{counted, span, thousands};
-
-/// Maximum bytes of the different results for one key.
-const MEBIBYTES_MAX: usize = 256;
 
 /// Maximum characters of a state, an operation or a reason in a sentence.
 const SHOWN_MAX: usize = 300;
@@ -63,10 +62,6 @@ impl<'a> Group<'a> {
 
     fn call(&self, operation: usize, state: State) -> String {
         step_call(&self.history[operation], &self.states[state], self.names)
-    }
-
-    const fn is_full(&self) -> bool {
-        self.bytes > MEBIBYTES_MAX << 20
     }
 
     /// Repeats the steps of a finding, because a program with a state of its own can reject a right response.
@@ -120,20 +115,20 @@ impl<'a> Group<'a> {
         Wrong { reason: beginning(reason, SHOWN_MAX).into_owned(), evidence, operations }
     }
 
-    pub(super) fn describe_limit(&self, key: Option<&str>, furthest: Option<&Stuck>) -> String {
+    pub(super) fn describe_limit(&self, key: Option<&str>, limit: Limit, furthest: Option<Judged>) -> String {
         let suspect = furthest
-            .map(|stuck| self.explain(stuck))
+            .map(|wrong| {
+                self.explain(&Stuck { wrong, listed: Vec::new(), earlier: 0, indeterminate: Vec::new() })
+            })
             .map(|wrong| format!("; no tried order includes {}: {}", wrong.evidence[0], wrong.reason))
             .unwrap_or_default();
         let which = key.map_or_else(
             || "without a key".to_owned(),
             |key| format!("on key {}", beginning(key, SHOWN_MAX)),
         );
-        let limit = if self.is_full() {
-            format!("of {MEBIBYTES_MAX} MiB of states")
-        } else {
-            // The guess before the search has calls of its own.
-            format!("after {} calls of step", thousands(self.calls.min(STATES_MAX)))
+        let limit = match limit {
+            Limit::Memory => format!("of {MEBIBYTES_MAX} MiB of states"),
+            Limit::Results(count) => format!("after {} calls of step", thousands(count)),
         };
         format!(
             "the search for an order of the operations {which} reached its limit {limit}: use more keys, or a smaller state{suspect}"
@@ -143,9 +138,6 @@ impl<'a> Group<'a> {
 
 impl Object for Group<'_> {
     fn step(&mut self, operation: usize, state: State) -> Option<Stepped> {
-        if self.is_full() {
-            return None;
-        }
         self.calls += 1;
         Some(match self.program.step(&self.call(operation, state))? {
             Ok(states) => Ok(states.iter().map(|next| self.number_of(next)).collect()),
@@ -154,6 +146,10 @@ impl Object for Group<'_> {
                 Err(reason)
             }
         })
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes
     }
 
     fn share_value(&mut self, one: usize, other: usize) -> bool {

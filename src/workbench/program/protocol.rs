@@ -208,23 +208,16 @@ fn labelled(label: &str, text: &str) -> String {
 fn read_step(fields: &Fields<'_>) -> Result<StepResult, String> {
     let wrong =
         fields.get("wrong").map_or(Ok(None), |wrong| serde_json::from_str::<Option<Box<str>>>(wrong.get()));
-    // A struct with all fields writes an empty text or null for the unused ones.
-    let states = fields.get("states").filter(|states| states.get() != "null");
-    let state = fields.get("state");
-    match (wrong, state, states) {
+    let (state, states) = (fields.get("state"), fields.get("states"));
+    let listed = states.and_then(|states| serde_json::from_str::<Vec<&RawValue>>(states.get()).ok());
+    // A struct writes all its fields. An unused `wrong` or `states` is empty or null, but an unused `state` can be anything.
+    match (wrong, state, listed.as_deref()) {
         (Ok(Some(reason)), ..) if !reason.is_empty() || state.or(states).is_none() => Ok(Err(reason)),
-        (Ok(_), Some(state), _) if states.is_none() || state.get() != "null" => {
-            Ok(Ok(vec![state.get().into()]))
+        (Ok(_), _, Some(listed @ [_, ..])) => Ok(Ok(listed.iter().map(|state| state.get().into()).collect())),
+        (Ok(_), state, Some([])) if state.is_none_or(|state| state.get() == "null") => {
+            Err(r#"the list "states" is empty: expected a state, or "wrong" with a reason"#.to_owned())
         }
-        (Ok(_), _, Some(states)) => match serde_json::from_str::<Vec<&RawValue>>(states.get()) {
-            Ok(states) if !states.is_empty() => {
-                Ok(Ok(states.iter().map(|state| state.get().into()).collect()))
-            }
-            Ok(_) => {
-                Err(r#"the list "states" is empty: expected a state, or "wrong" with a reason"#.to_owned())
-            }
-            Err(_) => Err(r#"expected a list in "states""#.to_owned()),
-        },
+        (Ok(_), Some(state), _) => Ok(Ok(vec![state.get().into()])),
         _ => {
             Err(r#"expected a result with a value "state", a list "states", or a string "wrong""#.to_owned())
         }

@@ -41,6 +41,37 @@ fn the_list_has_the_read_that_fixes_the_order_and_the_uncertain_operations() {
 }
 
 #[test]
+fn the_list_has_a_needed_read_from_long_before() {
+    let pings = "1 :invoke :ping nil\n1 :ok :ping nil\n".repeat(70);
+    let history = format!(
+        "0 :invoke :set 77\n1 :invoke :get nil\n1 :ok :get 77\n{pings}2 :invoke :get nil\n2 :ok :get nil\n0 :ok :set 77\n"
+    );
+    let step = format!("{{'state': call['state']}} if call['request']['type'] == 'ping' else ({REGISTER})");
+    let Some(root) = &with_history(&step, &history) else { return };
+    let output = run_in(root, CHECK, 1);
+    assert_in_order(&output, &["c2: get", "after c1: get", "after c0: set"]);
+    assert!(!output.contains("after c1: ping"), "{output}");
+}
+
+#[test]
+fn a_completion_without_an_invocation_keeps_its_key() {
+    let history = "{:process 0 :type :invoke :f :set :key 1 :value 7}\n{:process 0 :type :ok :f :set :key 1 :value 7}\n\
+                   {:process 1 :type :ok :f :get :key 1 :value 7}\n";
+    let Some(root) = &with_history(REGISTER, history) else { return };
+    run_in(root, CHECK, 0);
+}
+
+#[test]
+fn a_converted_history_keeps_its_clients_and_operations() {
+    let event =
+        |kind| format!(r#"{{"process": 0, "client": "c5", "type": "{kind}", "f": "get job", "value": 1}}"#);
+    let step = "{'wrong': call['client'] + ' sent ' + call['request']['type']}";
+    let Some(root) = &with_history(step, &format!("{}\n{}\n", event("invoke"), event("ok"))) else { return };
+    fs::write(root.join("history"), run_in(root, &format!("{CHECK} --edn"), 0)).unwrap();
+    assert_has(&run_in(root, CHECK, 1), &["c5 sent get job"]);
+}
+
+#[test]
 fn a_recorded_operation_becomes_the_bodies_of_a_test() {
     let edn = |events: &[&str]| {
         events.iter().map(|event| format!("{{:process 0 {event}}}\n")).collect::<Vec<_>>().concat()
@@ -98,9 +129,11 @@ fn an_operation_fits_if_one_of_its_states_leads_to_an_order() {
     let history = "0 :invoke :toss nil\n0 :ok :toss nil\n0 :invoke :get nil\n0 :ok :get 2\n";
     for (states, status, part) in [
         ("[1, 2]", 0, "valid"),
+        ("[1, 2], 'state': 0, 'wrong': ''", 0, "valid"),
+        ("None, 'state': 2", 0, "valid"),
         ("[1, 3]", 1, "another value"),
         ("[]", 255, r#"the list "states" is empty"#),
-        ("list(range(3, 20_003))", 2, "reached its limit"),
+        ("list(range(3, 20_003))", 2, "reached its limit after 20,000 calls"),
     ] {
         let step = format!("{{'states': {states}}} if call['request']['type'] == 'toss' else ({REGISTER})");
         let Some(root) = &with_history(&step, history) else { return };

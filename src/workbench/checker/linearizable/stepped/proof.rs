@@ -9,10 +9,8 @@ use super::steps::{Operation, State, Stepped, Steps};
 const CHANGES_MIN: usize = 3;
 const LISTED_MAX: usize = 16;
 
-/// Maximum operations at the end of an order among which needless reads are sought.
-const EXAMINED_MAX: usize = 64;
-
-/// Maximum steps of each search that checks a selection.
+/// Maximum searches that select the reads, and maximum steps of each search that checks a selection.
+const SEARCHES_MAX: usize = 64;
 const TRIES_MAX: u64 = 100_000;
 
 /// The first operation that fits no order, and the end of one of the longest orders before it.
@@ -33,6 +31,18 @@ pub(crate) struct Judged {
     pub(crate) result: Stepped,
 }
 
+impl Judged {
+    /// Returns the wrong operation of a dead end.
+    pub(super) fn of(DeadEnd { operation, order }: &DeadEnd, steps: &Steps<'_>) -> Self {
+        Self::known(*operation, order.last().map_or(0, |last| last.after), steps)
+    }
+
+    fn known(operation: Operation, state: State, steps: &Steps<'_>) -> Self {
+        let result = steps.known(operation.index, state).expect("the search has tried this step").clone();
+        Self { operation: operation.index, state, result }
+    }
+}
+
 impl Stuck {
     pub(super) fn of(dead_end: &DeadEnd, operations: &[Operation], steps: &mut Steps<'_>) -> Self {
         let DeadEnd { operation: wrong, ref order } = *dead_end;
@@ -49,27 +59,23 @@ impl Stuck {
             .collect();
 
         let needless = needless_reads(order, &relevant, steps);
-        let examined = order.len().saturating_sub(EXAMINED_MAX);
-        let kept = order.iter().enumerate().filter(|&(position, link)| {
-            link.before != link.after || (position >= examined && !needless.contains(&link.operation.index))
-        });
+        let kept = order.iter().enumerate().filter(|(_, link)| !needless.contains(&link.operation.index));
         let (positions, links): (Vec<usize>, Vec<Link>) =
             kept.map(|(position, link)| (position, *link)).unzip();
         let start = start_of_list(&links, wrong, steps);
 
-        let judged = |operation: Operation, state| {
-            let result = steps.known(operation.index, state).expect("the search has tried this step").clone();
-            Judged { operation: operation.index, state, result }
-        };
-        let listed: Vec<_> =
-            links[start..].iter().rev().map(|link| judged(link.operation, link.before)).collect();
+        let listed: Vec<_> = links[start..]
+            .iter()
+            .rev()
+            .map(|link| Judged::known(link.operation, link.before, steps))
+            .collect();
         let indeterminate = operations.iter().rev().filter(|other| {
             other.is_indeterminate
                 && other.interval.invoked <= wrong.interval.completed
                 && listed.iter().all(|listed| listed.operation != other.index)
         });
         Self {
-            wrong: judged(wrong, order.last().map_or(0, |last| last.after)),
+            wrong: Judged::of(dead_end, steps),
             earlier: if start == 0 { 0 } else { positions[start] },
             indeterminate: indeterminate.map(|other| other.index).collect(),
             listed,
@@ -77,24 +83,30 @@ impl Stuck {
     }
 }
 
-/// Returns the operations at the end of an order that keep the state, and without which there is still no order.
-fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>) -> Vec<usize> {
-    let examined = &order[order.len().saturating_sub(EXAMINED_MAX)..];
-    let reads = examined.iter().filter(|link| link.before == link.after).map(|link| link.operation.index);
-    let mut fails_without = |removed: &[usize]| {
-        let rest: Vec<_> = relevant.iter().copied().filter(|other| !removed.contains(&other.index)).collect();
-        search(&rest, steps, TRIES_MAX).0 == Some(false)
-    };
+/// Returns the operations of an order that keep the state, and without which no order is found either.
+///
+/// It tries to remove all of them, then each half, and so on. At a limit a read goes, so that the changes stay in the list.
+fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>) -> HashSet<usize> {
+    let reads: Vec<_> =
+        order.iter().filter(|link| link.before == link.after).map(|link| link.operation.index).collect();
+    let (mut needless, mut parts, mut searches) = (HashSet::new(), vec![&reads[..]], 0);
+    while let Some(part) = parts.pop() {
+        needless.extend(part);
+        if part.is_empty() || searches == SEARCHES_MAX {
+            continue;
+        }
 
-    let all: Vec<_> = reads.collect();
-    if all.is_empty() || fails_without(&all) {
-        return all;
-    }
-    let mut needless = Vec::new();
-    for read in all {
-        needless.push(read);
-        if !fails_without(&needless) {
-            needless.pop();
+        searches += 1;
+        let rest: Vec<_> =
+            relevant.iter().copied().filter(|other| !needless.contains(&other.index)).collect();
+        if search(&rest, steps, TRIES_MAX).0 == Some(true) {
+            for read in part {
+                needless.remove(read);
+            }
+            // The older half goes first, because a newer read is nearer to the wrong operation.
+            if let (older @ [_, ..], newer) = part.split_at(part.len() / 2) {
+                parts.extend([newer, older]);
+            }
         }
     }
     needless

@@ -26,11 +26,21 @@ pub(crate) trait Object {
     /// Returns `None` to end the check. It gets each pair of an operation and a state at most once.
     fn step(&mut self, operation: usize, state: State) -> Option<Stepped>;
 
+    /// The size of all different results so far.
+    fn bytes(&self) -> usize;
+
     /// Whether the request or the response of one operation has a value of the other one. It only guides a guess.
     fn share_value(&mut self, one: usize, other: usize) -> bool;
 
     /// Whether two operations have equal requests. It only guides a guess.
     fn are_alike(&self, one: usize, other: usize) -> bool;
+}
+
+/// The results that one phase of a check may get. A wrong operation counts as one state.
+#[derive(Clone, Copy)]
+pub(super) struct Budget {
+    pub(super) states: usize,
+    pub(super) bytes: usize,
 }
 
 /// The results of an object's function. Each phase of a check has a limit of its own.
@@ -39,32 +49,39 @@ pub(super) struct Steps<'a> {
     /// Each result, and the last phase that has used it.
     known: HashMap<(usize, State), (Stepped, usize)>,
     phase: usize,
-    /// The states that this phase may still get. A wrong operation counts as one.
-    states_left: usize,
+    pub(super) states_left: usize,
+    /// The size of the object's results at which this phase ends.
+    bytes_max: usize,
     has_ended: bool,
 }
 
 impl<'a> Steps<'a> {
     pub(super) fn new(object: &'a mut dyn Object) -> Self {
-        Self { object, known: HashMap::new(), phase: 0, states_left: 0, has_ended: false }
+        Self { object, known: HashMap::new(), phase: 0, states_left: 0, bytes_max: 0, has_ended: false }
     }
 
     /// A known result counts again in the next phase, so that no phase depends on what an earlier one has tried.
-    pub(super) const fn begin_phase(&mut self, states_max: usize) {
+    pub(super) fn begin_phase(&mut self, budget: Budget) {
         self.phase += 1;
-        self.states_left = states_max;
+        self.extend_phase(budget);
     }
 
     /// Allows further results in this phase.
-    pub(super) const fn extend_phase(&mut self, states_max: usize) {
-        self.states_left = states_max;
+    pub(super) fn extend_phase(&mut self, budget: Budget) {
+        self.states_left = budget.states;
+        self.bytes_max = self.object.bytes() + budget.bytes;
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.object.bytes() > self.bytes_max
     }
 
     /// Returns the next states, or none if the operation is wrong. Returns `None` at the limit.
     pub(super) fn next(&mut self, operation: usize, state: State) -> Option<&[State]> {
+        let may_call = self.states_left > 0 && !self.has_ended && !self.is_full();
         let (result, phase) = match self.known.entry((operation, state)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if self.states_left == 0 || self.has_ended => return None,
+            Entry::Vacant(_) if !may_call => return None,
             Entry::Vacant(unknown) => {
                 let result = self.object.step(operation, state);
                 self.has_ended = result.is_none();

@@ -33,6 +33,7 @@ struct Queue<'a> {
     takes_any: bool,
     states: Vec<Vec<u32>>,
     calls: usize,
+    state_bytes: usize,
 }
 
 impl Object for Queue<'_> {
@@ -51,6 +52,10 @@ impl Object for Queue<'_> {
         Some(Ok(next.into_iter().map(number).collect()))
     }
 
+    fn bytes(&self) -> usize {
+        self.states.len() * self.state_bytes
+    }
+
     fn share_value(&mut self, one: usize, other: usize) -> bool {
         matches!((self.history[one].0, self.history[other].0), (Action::Pop(Some(popped)), Action::Push(pushed)) if popped == pushed)
     }
@@ -61,7 +66,11 @@ impl Object for Queue<'_> {
 }
 
 fn check(history: &History, takes_any: bool) -> (Order, usize) {
-    let mut queue = Queue { history, takes_any, states: vec![Vec::new()], calls: 0 };
+    check_with_size(history, takes_any, 0)
+}
+
+fn check_with_size(history: &History, takes_any: bool, state_bytes: usize) -> (Order, usize) {
+    let mut queue = Queue { history, takes_any, states: vec![Vec::new()], calls: 0, state_bytes };
     let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
     (find_order(&operations, &mut queue), queue.calls)
 }
@@ -126,7 +135,7 @@ fn the_verdicts_are_those_of_brute_force_and_the_listed_operations_prove_them() 
                 assert!(!has_order(&proof, &[]), "{proof:?} of {history:?}");
                 invalid += 1;
             }
-            Order::LimitReached(_) => panic!("{history:?}"),
+            Order::LimitReached(..) => panic!("{history:?}"),
         }
     }
     assert!((2_000..8_000).contains(&invalid), "{invalid}");
@@ -140,7 +149,7 @@ fn most_long_queues_with_timeouts_are_decided() {
         match check(&simulate(&mut rng, 36, 40, |_, number| number < 18), false).0 {
             Order::Found => decided += 1,
             Order::Impossible(_) => panic!("the queue is correct"),
-            Order::LimitReached(_) => {}
+            Order::LimitReached(..) => {}
         }
     }
     assert!(decided >= 18, "{decided}");
@@ -151,4 +160,23 @@ fn a_guess_needs_few_calls_for_each_operation_of_a_long_history() {
     let history = simulate(&mut Rng::with_seed(1), 1_000, 9, |_, number| number % 3 == 0);
     let (order, calls) = check(&history, false);
     assert!(matches!(order, Order::Found) && calls < 5 * history.len(), "{calls}");
+}
+
+/// Returns successful operations with these times in microseconds.
+fn history_of(actions: impl IntoIterator<Item = (Action, u64, u64)>) -> History {
+    let operation = |(index, (action, invoked, completed))| {
+        let [invoked, completed] = [invoked, completed].map(Instant::from_micros);
+        (action, Operation { index, interval: Interval { invoked, completed }, is_indeterminate: false })
+    };
+    actions.into_iter().enumerate().map(operation).collect()
+}
+
+#[test]
+fn the_guess_does_not_use_up_the_memory_of_the_complete_search() {
+    let pushes =
+        (0..6).map(|number| (Action::Push(number), 2 * u64::from(number), 2 * u64::from(number) + 1));
+    let history = history_of(pushes.chain([(Action::Pop(None), 20, 21)]));
+    let limit = MEBIBYTES_MAX << 20;
+    assert!(matches!(check_with_size(&history, false, limit / 5).0, Order::Impossible(_)));
+    assert!(matches!(check_with_size(&history, false, limit).0, Order::LimitReached(Limit::Memory, _)));
 }
