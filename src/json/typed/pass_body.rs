@@ -11,7 +11,7 @@ use serde_core::de::{
 use super::buffered::buffers;
 use super::find_type::{TYPE_KEY, find_type};
 use super::name::{RAW_VALUE, is_exact};
-use super::pass_value::Doubt;
+use super::pass_value::Fallback;
 use super::read_body::has_reserved;
 use crate::json::pass::Pass;
 use crate::json::tape::{Entry, Tag};
@@ -42,14 +42,14 @@ impl<'de, 'm> BodyPass<'de, 'm> {
     pub(crate) fn open(&mut self) -> Option<()> {
         (self.has_kind, self.guess, self.msg_id) = (false, 0..0, None);
         self.start = self.pass.at();
-        Doubt::watch();
+        Fallback::watch();
         self.rewind().ok()
     }
 
     #[inline(always)]
-    fn rewind(&mut self) -> Result<(), Doubt> {
+    fn rewind(&mut self) -> Result<(), Fallback> {
         self.has_more = true;
-        self.pass.enter_body(self.start).ok_or(Doubt)
+        self.pass.enter_body(self.start).ok_or(Fallback)
     }
 
     /// Steps out of the body, and returns its `type`. Returns `None` for a response, and at any doubt.
@@ -58,11 +58,11 @@ impl<'de, 'm> BodyPass<'de, 'm> {
         if self.has_more {
             self.skip_members().ok()?;
         }
-        (self.has_kind && self.pass.has_left_body() && !Doubt::was_shown()).then_some(self.kind)
+        (self.has_kind && self.pass.has_left_body() && !Fallback::was_shown()).then_some(self.kind)
     }
 
     #[inline(never)]
-    fn skip_members(&mut self) -> Result<(), Doubt> {
+    fn skip_members(&mut self) -> Result<(), Fallback> {
         while self.next_name(&[])?.is_some() {
             self.pass.part(PhantomData::<IgnoredAny>, b'}', &mut self.has_more)?;
         }
@@ -71,7 +71,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
 
     /// Gives up if `read` fails, because a type can ignore the error.
     #[inline(always)]
-    fn step<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Doubt>) -> Result<T, Doubt> {
+    fn step<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Fallback>) -> Result<T, Fallback> {
         let result = read(self);
         if result.is_err() {
             self.pass.give_up();
@@ -81,7 +81,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
 
     /// Steps to the value of the next field that a type with these `fields` gets. Returns the start of its key, and its name.
     #[inline(always)]
-    fn next_name(&mut self, fields: &[&str]) -> Result<Option<(usize, &'de [u8])>, Doubt> {
+    fn next_name(&mut self, fields: &[&str]) -> Result<Option<(usize, &'de [u8])>, Fallback> {
         while self.has_more {
             let key = self.pass.at();
             let name: &[u8] = if key == self.guess.start {
@@ -90,13 +90,13 @@ impl<'de, 'm> BodyPass<'de, 'm> {
                 b"type"
             } else if self.pass.separator(r#""msg_id":"#).is_some() {
                 // Of repeated keys, the last one counts.
-                let digits = self.pass.digits().ok_or(Doubt)?;
-                self.msg_id = Some(self.pass.text().get(digits).ok_or(Doubt)?);
+                let digits = self.pass.digits().ok_or(Fallback)?;
+                self.msg_id = Some(self.pass.text().get(digits).ok_or(Fallback)?);
                 b"msg_id"
             } else {
-                match self.pass.key().ok_or(Doubt)? {
+                match self.pass.key().ok_or(Fallback)? {
                     b"type" if self.guess.is_empty() => self.read_kind()?,
-                    b"type" | b"in_reply_to" => return Err(Doubt),
+                    b"type" | b"in_reply_to" => return Err(Fallback),
                     name => return Ok(Some((key, name))),
                 }
                 b"type"
@@ -105,19 +105,19 @@ impl<'de, 'm> BodyPass<'de, 'm> {
             if fields.iter().any(|field| field.as_bytes() == name) {
                 // No later step sees the end of this `msg_id`, which can have further digits.
                 if !self.pass.is_after_value() {
-                    return Err(Doubt);
+                    return Err(Fallback);
                 }
                 self.pass.move_to(key);
-                return Ok(Some((key, self.pass.key().ok_or(Doubt)?)));
+                return Ok(Some((key, self.pass.key().ok_or(Fallback)?)));
             }
-            self.has_more = self.pass.more(b'}').ok_or(Doubt)?;
+            self.has_more = self.pass.more(b'}').ok_or(Fallback)?;
         }
         Ok(None)
     }
 
     #[inline(never)]
-    fn read_kind(&mut self) -> Result<(), Doubt> {
-        self.kind = self.pass.plain().ok_or(Doubt)?;
+    fn read_kind(&mut self) -> Result<(), Fallback> {
+        self.kind = self.pass.plain().ok_or(Fallback)?;
         self.has_kind = true;
         Ok(())
     }
@@ -149,7 +149,7 @@ impl<'de, 'm> BodyPass<'de, 'm> {
         &mut self,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         if has_reserved(fields) {
             // The guess can have stepped over `type`.
             self.rewind()?;
@@ -171,10 +171,10 @@ struct Members<'de, 'm, 'b, const IS_STRUCT: bool, const HAS_RESERVED: bool> {
 impl<'de, const IS_STRUCT: bool, const HAS_RESERVED: bool> MapAccess<'de>
     for Members<'de, '_, '_, IS_STRUCT, HAS_RESERVED>
 {
-    type Error = Doubt;
+    type Error = Fallback;
 
     #[inline(always)]
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Doubt> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Fallback> {
         let fields = if HAS_RESERVED { self.fields } else { &[] };
         self.body.step(
             #[inline(always)]
@@ -191,32 +191,32 @@ impl<'de, const IS_STRUCT: bool, const HAS_RESERVED: bool> MapAccess<'de>
     }
 
     #[inline(always)]
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Doubt> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Fallback> {
         self.body.pass.part(seed, b'}', &mut self.body.has_more)
     }
 
     /// The default method is not inlined.
     #[inline(always)]
-    fn next_key<K: Deserialize<'de>>(&mut self) -> Result<Option<K>, Doubt> {
+    fn next_key<K: Deserialize<'de>>(&mut self) -> Result<Option<K>, Fallback> {
         self.next_key_seed(PhantomData)
     }
 
     /// The default method is not inlined.
     #[inline(always)]
-    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Doubt> {
+    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Fallback> {
         self.next_value_seed(PhantomData)
     }
 }
 
 impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     /// A map gets the field `type`, unless that has selected a variant.
     ///
     /// Only the other reader can find which ids a [buffered](super::buffered) type needs.
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         if buffers::<V>() {
-            return self.step(|_| Err(Doubt));
+            return self.step(|_| Err(Fallback));
         }
         let is_in_variant = !self.guess.is_empty();
         self.visit::<V, false>(if is_in_variant { &[] } else { &["type"] }, visitor)
@@ -228,11 +228,11 @@ impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
         _: &'static str,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.visit::<V, true>(fields, visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.step(|body| visitor.visit_some(body))
     }
 
@@ -241,13 +241,13 @@ impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
         self,
         name: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         let is_text = is_exact(name) || name == RAW_VALUE;
-        self.step(|body| if is_text { Err(Doubt) } else { visitor.visit_newtype_struct(body) })
+        self.step(|body| if is_text { Err(Fallback) } else { visitor.visit_newtype_struct(body) })
     }
 
     /// Ignores all fields.
-    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.step(|_| visitor.visit_unit())
     }
 
@@ -255,11 +255,11 @@ impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
         self,
         _: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.deserialize_unit(visitor)
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.deserialize_unit(visitor)
     }
 
@@ -269,7 +269,7 @@ impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.step(|body| visitor.visit_enum(body))
     }
 
@@ -280,16 +280,16 @@ impl<'de> de::Deserializer<'de> for &mut BodyPass<'de, '_> {
 }
 
 impl<'de> EnumAccess<'de> for &mut BodyPass<'de, '_> {
-    type Error = Doubt;
+    type Error = Fallback;
     type Variant = Self;
 
     #[inline(always)]
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Doubt> {
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Fallback> {
         // An enum inside a variant has the same `type`.
         if self.guess.is_empty() {
             self.step(
                 #[inline(always)]
-                |body| body.guess_kind().ok_or(Doubt),
+                |body| body.guess_kind().ok_or(Fallback),
             )?;
         }
         Ok((seed.deserialize(StrDeserializer::new(self.kind))?, self))
@@ -297,20 +297,20 @@ impl<'de> EnumAccess<'de> for &mut BodyPass<'de, '_> {
 }
 
 impl<'de> VariantAccess<'de> for &mut BodyPass<'de, '_> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     #[inline]
-    fn unit_variant(self) -> Result<(), Doubt> {
+    fn unit_variant(self) -> Result<(), Fallback> {
         Ok(())
     }
 
     #[inline]
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Doubt> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Fallback> {
         seed.deserialize(self)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Doubt> {
-        Err(Doubt)
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Fallback> {
+        Err(Fallback)
     }
 
     #[inline]
@@ -318,7 +318,7 @@ impl<'de> VariantAccess<'de> for &mut BodyPass<'de, '_> {
         self,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.visit::<V, true>(fields, visitor)
     }
 }

@@ -20,14 +20,14 @@ use super::read::{Reader, Source, visit_escaped};
 use crate::json::pass::Pass;
 use crate::json::tape::{Entry, Tag, Tree};
 
-/// The end of a pass. It has no cause, because the line is read again by a reader that can explain errors.
-pub(crate) struct Doubt;
+/// Ends a pass. It has no cause, because the line is read again by a reader that can explain errors.
+pub(crate) struct Fallback;
 
 thread_local! {
     static WAS_SHOWN: Cell<bool> = const { Cell::new(false) };
 }
 
-impl Doubt {
+impl Fallback {
     /// Starts to watch whether an error is turned into text. A type can keep that text and go on.
     #[inline(always)]
     pub(super) fn watch() {
@@ -40,22 +40,22 @@ impl Doubt {
     }
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for Fallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         WAS_SHOWN.set(true);
         f.write_str("the line cannot be read in one pass")
     }
 }
 
-impl fmt::Debug for Doubt {
+impl fmt::Debug for Fallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-impl std::error::Error for Doubt {}
+impl std::error::Error for Fallback {}
 
-impl de::Error for Doubt {
+impl de::Error for Fallback {
     #[inline]
     fn custom<T: fmt::Display>(_: T) -> Self {
         Self
@@ -65,7 +65,7 @@ impl de::Error for Doubt {
 impl<'de> Pass<'de, '_> {
     /// Gives up if `read` fails. A type can ignore an error and go on, but the position is then inside a value.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn step<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Doubt>) -> Result<T, Doubt> {
+    fn step<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Fallback>) -> Result<T, Fallback> {
         let result = read(self);
         if result.is_err() {
             self.give_up();
@@ -75,10 +75,10 @@ impl<'de> Pass<'de, '_> {
 
     /// Reads the next value from its tape.
     #[inline(never)]
-    fn taped<T>(&mut self, read: impl FnOnce(Reader<'de, '_>) -> Result<T, Error>) -> Result<T, Doubt> {
+    fn taped<T>(&mut self, read: impl FnOnce(Reader<'de, '_>) -> Result<T, Error>) -> Result<T, Fallback> {
         self.step(|pass| {
-            let (text, tree) = pass.value().ok_or(Doubt)?;
-            read(Reader::new(&Source { text, superseded: &[], nans: None }, &tree)).map_err(|_| Doubt)
+            let (text, tree) = pass.value().ok_or(Fallback)?;
+            read(Reader::new(&Source { text, superseded: &[], nans: None }, &tree)).map_err(|_| Fallback)
         })
     }
 
@@ -87,7 +87,7 @@ impl<'de> Pass<'de, '_> {
     fn rarely_taped<T>(
         &mut self,
         read: impl FnOnce(Reader<'de, '_>) -> Result<T, Error>,
-    ) -> Result<T, Doubt> {
+    ) -> Result<T, Fallback> {
         self.taped(read)
     }
 
@@ -98,7 +98,7 @@ impl<'de> Pass<'de, '_> {
         seed: T,
         closing: u8,
         has_more: &mut bool,
-    ) -> Result<T::Value, Doubt> {
+    ) -> Result<T::Value, Fallback> {
         self.step(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |pass| {
@@ -106,9 +106,9 @@ impl<'de> Pass<'de, '_> {
                 let value = seed.deserialize(&mut *pass)?;
                 // A type that reads nothing would accept `[,1]`.
                 if pass.at() == start {
-                    return Err(Doubt);
+                    return Err(Fallback);
                 }
-                *has_more = pass.more(closing).ok_or(Doubt)?;
+                *has_more = pass.more(closing).ok_or(Fallback)?;
                 Ok(value)
             },
         )
@@ -116,9 +116,9 @@ impl<'de> Pass<'de, '_> {
 
     /// Passes a key that is checked to a map.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(super) fn map_key<K: DeserializeSeed<'de>>(&self, key: Entry, seed: K) -> Result<K::Value, Doubt> {
+    pub(super) fn map_key<K: DeserializeSeed<'de>>(&self, key: Entry, seed: K) -> Result<K::Value, Fallback> {
         let source = Source { text: self.text(), superseded: &[], nans: None };
-        seed.deserialize(Reader::new(&source, &Tree::leaf(key))).map_err(|_| Doubt)
+        seed.deserialize(Reader::new(&source, &Tree::leaf(key))).map_err(|_| Fallback)
     }
 
     /// Reads an array or object with `visit`.
@@ -126,12 +126,12 @@ impl<'de> Pass<'de, '_> {
     fn parts<T, const IS_STRUCT: bool>(
         &mut self,
         [opening, closing]: [u8; 2],
-        visit: impl FnOnce(Parts<'de, '_, '_, IS_STRUCT>) -> Result<T, Doubt>,
-    ) -> Result<T, Doubt> {
+        visit: impl FnOnce(Parts<'de, '_, '_, IS_STRUCT>) -> Result<T, Fallback>,
+    ) -> Result<T, Fallback> {
         self.step(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |pass| {
-                let has_more = pass.open(opening, closing).ok_or(Doubt)?;
+                let has_more = pass.open(opening, closing).ok_or(Fallback)?;
                 visit(Parts { pass, has_more })
             },
         )
@@ -139,7 +139,7 @@ impl<'de> Pass<'de, '_> {
 }
 
 #[cfg_attr(not(debug_assertions), inline(always))]
-fn visit_signed<'de, V: Visitor<'de>>(visitor: V, number: i64) -> Result<V::Value, Doubt> {
+fn visit_signed<'de, V: Visitor<'de>>(visitor: V, number: i64) -> Result<V::Value, Fallback> {
     match u64::try_from(number) {
         Ok(natural) => visitor.visit_u64(natural),
         Err(_) => visitor.visit_i64(number),
@@ -150,7 +150,7 @@ fn visit_signed<'de, V: Visitor<'de>>(visitor: V, number: i64) -> Result<V::Valu
 macro_rules! taped {
     ($($method:ident($($name:ident: $type:ty),*))*) => {$(
         #[inline]
-        fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Doubt> {
+        fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Fallback> {
             self.taped(|reader| reader.$method($($name,)* visitor))
         }
     )*};
@@ -160,7 +160,7 @@ macro_rules! taped {
 macro_rules! usually {
     ($read:ident => $visit:path: $($method:ident)*) => {$(
         #[cfg_attr(not(debug_assertions), inline(always))]
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
             match self.$read() {
                 Some(value) => self.step(|_| $visit(visitor, value)),
                 None => self.rarely_taped(|reader| reader.$method(visitor)),
@@ -170,7 +170,7 @@ macro_rules! usually {
 }
 
 impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     taped! {
         deserialize_any() deserialize_i128() deserialize_u128() deserialize_f32() deserialize_char()
@@ -184,12 +184,12 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
     usually! { boolean => V::visit_bool: deserialize_bool }
 
     #[inline]
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.step(|pass| {
-            let (inside, escapes) = pass.string().ok_or(Doubt)?;
-            let string = pass.text().get(inside).ok_or(Doubt)?;
+            let (inside, escapes) = pass.string().ok_or(Fallback)?;
+            let string = pass.text().get(inside).ok_or(Fallback)?;
             if escapes {
-                visit_escaped(string, visitor).map_err(|_| Doubt)
+                visit_escaped(string, visitor).map_err(|_| Fallback)
             } else {
                 visitor.visit_borrowed_str(string)
             }
@@ -197,12 +197,12 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
     }
 
     #[inline]
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.deserialize_str(visitor)
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.step(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |pass| if pass.token("null").is_some() { visitor.visit_none() } else { visitor.visit_some(pass) },
@@ -214,7 +214,7 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
         self,
         name: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         if name == RAW_VALUE {
             return self.taped(move |reader| reader.deserialize_newtype_struct(name, visitor));
         }
@@ -222,18 +222,18 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
             if !is_exact(name) {
                 return visitor.visit_newtype_struct(pass);
             }
-            let (text, tree) = pass.value().ok_or(Doubt)?;
-            visitor.visit_borrowed_str(text.get(tree.root.range()).ok_or(Doubt)?)
+            let (text, tree) = pass.value().ok_or(Fallback)?;
+            visitor.visit_borrowed_str(text.get(tree.root.range()).ok_or(Fallback)?)
         })
     }
 
     #[inline]
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.parts::<_, false>(*b"[]", |elements| visitor.visit_seq(elements))
     }
 
     #[inline]
-    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Fallback> {
         self.deserialize_seq(visitor)
     }
 
@@ -243,12 +243,12 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
         _: &'static str,
         _: usize,
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.deserialize_seq(visitor)
     }
 
     #[inline]
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Doubt> {
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fallback> {
         self.parts::<_, false>(*b"{}", |members| visitor.visit_map(members))
     }
 
@@ -258,7 +258,7 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         self.parts::<_, true>(*b"{}", |members| visitor.visit_map(members))
     }
 
@@ -268,11 +268,11 @@ impl<'de> de::Deserializer<'de> for &mut Pass<'de, '_> {
         name: &'static str,
         variants: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Doubt> {
+    ) -> Result<V::Value, Fallback> {
         if self.peek() != Some(b'"') {
             return self.taped(move |reader| reader.deserialize_enum(name, variants, visitor));
         }
-        self.step(|pass| visitor.visit_enum(UnitVariant(pass.name().ok_or(Doubt)?)))
+        self.step(|pass| visitor.visit_enum(UnitVariant(pass.name().ok_or(Fallback)?)))
     }
 }
 
@@ -283,10 +283,10 @@ struct Parts<'de, 'm, 'p, const IS_STRUCT: bool> {
 }
 
 impl<'de> SeqAccess<'de> for Parts<'de, '_, '_, false> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Doubt> {
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Fallback> {
         if !self.has_more {
             return Ok(None);
         }
@@ -295,7 +295,7 @@ impl<'de> SeqAccess<'de> for Parts<'de, '_, '_, false> {
 
     /// The default method is not inlined.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>, Doubt> {
+    fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>, Fallback> {
         self.next_element_seed(PhantomData)
     }
 
@@ -306,10 +306,10 @@ impl<'de> SeqAccess<'de> for Parts<'de, '_, '_, false> {
 }
 
 impl<'de, const IS_STRUCT: bool> MapAccess<'de> for Parts<'de, '_, '_, IS_STRUCT> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Doubt> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Fallback> {
         if !self.has_more {
             return Ok(None);
         }
@@ -320,32 +320,32 @@ impl<'de, const IS_STRUCT: bool> MapAccess<'de> for Parts<'de, '_, '_, IS_STRUCT
             |pass| {
                 if IS_STRUCT {
                     return seed
-                        .deserialize(BorrowedBytesDeserializer::new(pass.key().ok_or(Doubt)?))
+                        .deserialize(BorrowedBytesDeserializer::new(pass.key().ok_or(Fallback)?))
                         .map(Some);
                 }
                 let start = pass.at();
-                pass.string().ok_or(Doubt)?;
+                pass.string().ok_or(Fallback)?;
                 let key = Entry::new(Tag::Key, start..pass.at());
-                pass.separator(":").ok_or(Doubt)?;
+                pass.separator(":").ok_or(Fallback)?;
                 pass.map_key(key, seed).map(Some)
             },
         )
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Doubt> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Fallback> {
         self.pass.part(seed, b'}', &mut self.has_more)
     }
 
     /// The default method is not inlined.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_key<K: Deserialize<'de>>(&mut self) -> Result<Option<K>, Doubt> {
+    fn next_key<K: Deserialize<'de>>(&mut self) -> Result<Option<K>, Fallback> {
         self.next_key_seed(PhantomData)
     }
 
     /// The default method is not inlined.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Doubt> {
+    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Fallback> {
         self.next_value_seed(PhantomData)
     }
 }
@@ -354,32 +354,32 @@ impl<'de, const IS_STRUCT: bool> MapAccess<'de> for Parts<'de, '_, '_, IS_STRUCT
 struct UnitVariant<'de>(&'de [u8]);
 
 impl<'de> EnumAccess<'de> for UnitVariant<'de> {
-    type Error = Doubt;
+    type Error = Fallback;
     type Variant = Self;
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Doubt> {
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Fallback> {
         Ok((seed.deserialize(BorrowedBytesDeserializer::new(self.0))?, self))
     }
 }
 
 impl<'de> VariantAccess<'de> for UnitVariant<'de> {
-    type Error = Doubt;
+    type Error = Fallback;
 
     #[inline]
-    fn unit_variant(self) -> Result<(), Doubt> {
+    fn unit_variant(self) -> Result<(), Fallback> {
         Ok(())
     }
 
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, _: T) -> Result<T::Value, Doubt> {
-        Err(Doubt)
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, _: T) -> Result<T::Value, Fallback> {
+        Err(Fallback)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Doubt> {
-        Err(Doubt)
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Fallback> {
+        Err(Fallback)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, _: &'static [&'static str], _: V) -> Result<V::Value, Doubt> {
-        Err(Doubt)
+    fn struct_variant<V: Visitor<'de>>(self, _: &'static [&'static str], _: V) -> Result<V::Value, Fallback> {
+        Err(Fallback)
     }
 }
