@@ -11,7 +11,9 @@ use crate::cli::print::screen::Screen;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;
-use crate::workbench::explore::search::{Doubt, Failures, Reduction, ReductionLimits, Run, Runner, reduce};
+use crate::workbench::explore::search::{
+    Failures, Reduction, ReductionLimits, Run, Runner, Unconfirmed, reduce,
+};
 use crate::workbench::explore::shrink::Shrunk;
 use crate::workbench::text::format::counted;
 use crate::workbench::world::plan::Plan;
@@ -46,10 +48,10 @@ pub(super) fn reduce_and_print(
     let kind = failures.by_frequency().into_iter().find(|kind| kind.failure == failure.signature);
     let original = kind.and_then(|kind| kind.references.report.as_deref());
     let (references, summary) = match reduction {
-        Reduction::Reduced { run, mut shrunk, took, doubt } => {
-            let note = doubt.map(|doubt| match doubt {
-                Doubt::NotRepeatable => NOT_REPEATABLE,
-                Doubt::NotExamined => NOT_EXAMINED,
+        Reduction::Reduced { run, mut shrunk, took, unconfirmed } => {
+            let note = unconfirmed.map(|unconfirmed| match unconfirmed {
+                Unconfirmed::NotRepeatable => NOT_REPEATABLE,
+                Unconfirmed::NotExamined => NOT_EXAMINED,
             });
             // Each seed finds a node that does not start.
             let has_begun = !run.world.history().is_empty();

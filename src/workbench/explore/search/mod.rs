@@ -38,7 +38,7 @@ pub(crate) use self::findings::{Findings, Sometimes};
 pub(crate) use self::first_run::{DataFolder, PREPARATION_SEED, observe};
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
-pub(crate) use self::reduce::{Doubt, Reduction, ReductionLimits, reduce};
+pub(crate) use self::reduce::{Reduction, ReductionLimits, Unconfirmed, reduce};
 pub(crate) use self::references::References;
 pub(crate) use self::replay::{NOT_REPEATED, Replay};
 use self::runner::Start;

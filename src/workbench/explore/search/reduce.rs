@@ -47,7 +47,7 @@ pub(crate) struct ReductionLimits {
 
 pub(crate) enum Reduction {
     /// The smaller plan has failed again, in `run`. `took` is the time that it took to find it.
-    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration, doubt: Option<Doubt> },
+    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration, unconfirmed: Option<Unconfirmed> },
     /// The smaller plan passes with a long recovery, so it does not show the bug. This is a run of the whole plan.
     OnlySlow(Box<Run>),
     /// The test did not fail again.
@@ -58,7 +58,7 @@ pub(crate) enum Reduction {
 
 /// Why a reduced test may not show the bug.
 #[derive(Clone, Copy)]
-pub(crate) enum Doubt {
+pub(crate) enum Unconfirmed {
     /// A program in virtual time has sent other messages in a second run.
     NotRepeatable,
     /// The time ended during the runs with a long recovery, or before a second run had ended.
@@ -123,12 +123,12 @@ impl Reducer<'_> {
                 if repeats == Some(true) {
                     experiment::explain(runner, &with_journal(&shrunk.plan), &mut run, has_time);
                 }
-                let doubt = match (runner.driver(), repeats) {
-                    (Driver::Traced, Some(false)) => Some(Doubt::NotRepeatable),
-                    (Driver::Traced, None) => Some(Doubt::NotExamined),
+                let unconfirmed = match (runner.driver(), repeats) {
+                    (Driver::Traced, Some(false)) => Some(Unconfirmed::NotRepeatable),
+                    (Driver::Traced, None) => Some(Unconfirmed::NotExamined),
                     _ => None,
                 };
-                Reduction::Reduced { run: Box::new(run), shrunk, took, doubt }
+                Reduction::Reduced { run: Box::new(run), shrunk, took, unconfirmed }
             }
         };
         runner.check_stopped()?;
