@@ -10,7 +10,7 @@ use crate::workbench::history::{
     Invocation, NOT_SENT, Names, Outcome, count_successes, count_unsent, never_sent,
 };
 use crate::workbench::text::format::thousands;
-use crate::workbench::verdict::lead::WRONG_RESULT;
+use crate::workbench::verdict::main_finding::WRONG_RESULT;
 use crate::workbench::workload::{Detail, Finding, Headline, UnknownCause};
 
 /// The result of the check of a history.

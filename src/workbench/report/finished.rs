@@ -5,8 +5,8 @@ use crate::workbench::events::calls::Calls;
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
-use crate::workbench::verdict::lead::Lead;
 use crate::workbench::verdict::line::{Kind, Lines};
+use crate::workbench::verdict::main_finding::MainFinding;
 use crate::workbench::world::World;
 
 /// A finished test with its results.
@@ -40,25 +40,25 @@ impl<'a> Report<'a> {
     }
 
     /// The finding with which the summary begins. A valid test has none, and neither has one that ended without a finding.
-    pub(super) fn lead(&self) -> Option<Lead<'a>> {
+    pub(super) fn main_finding(&self) -> Option<MainFinding<'a>> {
         let Self { world, results, .. } = *self;
         let is_certain = world.is_abandoned() && results.verdict == Verdict::Invalid;
-        (self.cut_short.is_none() || is_certain).then(|| results.lead(world))?
+        (self.cut_short.is_none() || is_certain).then(|| results.main_finding(world))?
     }
 
     /// Returns the reasons and notes: see [`Results::lines`].
-    pub(super) fn reasons(&self, lead: Option<&Lead<'_>>) -> Lines {
+    pub(super) fn reasons(&self, main: Option<&MainFinding<'_>>) -> Lines {
         let mut lines = Lines::default();
         if let Some(reason) = self.cut_short {
             lines.add(Kind::Note, [format!("the test ended early and has no verdict: {reason}")]);
             if self.world.is_abandoned() {
-                lines.0.extend(self.results.lines_so_far(lead).0);
+                lines.0.extend(self.results.lines_so_far(main).0);
             }
             return lines;
         }
 
         lines.add(Kind::Mistake, self.explain_starvation());
-        lines.0.extend(self.results.lines(lead).0);
+        lines.0.extend(self.results.lines(main).0);
         lines.add(Kind::Note, self.hints);
         lines
     }

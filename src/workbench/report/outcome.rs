@@ -182,7 +182,7 @@ impl Outcome {
     pub(crate) fn of(report: &Report<'_>) -> Self {
         let Report { world, results, cut_short, .. } = *report;
         let settings = world.settings();
-        let lead = report.lead();
+        let main = report.main_finding();
         let verdict = match results.verdict {
             _ if cut_short.is_some() => Status::Incomplete,
             Verdict::Valid => Status::Valid,
@@ -206,8 +206,8 @@ impl Outcome {
                 details: results.finding.json(),
             },
             failure: results.failure.as_ref().map(|failure| ended(report, failure)),
-            finding: lead.as_ref().map(|lead| lead.name.to_owned()),
-            lines: summary::lines(report, lead.as_ref(), &calls),
+            finding: main.as_ref().map(|main| main.name.to_owned()),
+            lines: summary::lines(report, main.as_ref(), &calls),
             calls,
             explanations: report.explain(),
             stderr_cause: results.logged.cause.as_ref().map(|cause| cause.sentence.clone()),

@@ -12,19 +12,19 @@ use crate::workbench::events::states::States;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{brief, thousands};
 use crate::workbench::verdict::effects;
-use crate::workbench::verdict::lead::Lead;
 use crate::workbench::verdict::line::{Kind, Line, Lines};
+use crate::workbench::verdict::main_finding::MainFinding;
 
-/// Returns all lines of a test. `lead` is that of the report.
-pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>, calls: &[Calls]) -> Lines {
+/// Returns all lines of a test. `main` is the main finding of the report.
+pub(super) fn lines(report: &Report<'_>, main: Option<&MainFinding<'_>>, calls: &[Calls]) -> Lines {
     let Report { results, last_words, cut_short, .. } = *report;
     let is_valid = results.verdict == Verdict::Valid && cut_short.is_none();
-    let mut lines = report.reasons(lead);
+    let mut lines = report.reasons(main);
     if is_valid {
         // Each of these sentences qualifies the verdict.
         lines.0.iter_mut().for_each(|line| line.kind = Kind::Note);
-    } else if lead.is_none() {
-        lines.lead_with_first();
+    } else if main.is_none() {
+        lines.make_first_main();
     }
 
     lines.add(Kind::Figure, wrong_operations(report));
@@ -53,7 +53,7 @@ pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>, calls: &[Calls
         lines.0.extend(operation.lines().map(|line| Line::new(Kind::Call, line).at_end()));
     }
     let has_only_calls = !has_why && !calls.is_empty();
-    lines.finish(lead.and_then(|lead| results.help(lead, report.world, has_only_calls)))
+    lines.finish(main.and_then(|main| results.help(main, report.world, has_only_calls)))
 }
 
 /// Names the first operations that an invalid verdict is about, with their nodes and times.

@@ -1,7 +1,7 @@
 //! The results of a test as lines.
 
-use super::lead::{Lead, anomaly_lines};
 use super::line::{Kind, Line, Lines};
+use super::main_finding::{MainFinding, anomaly_lines};
 use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::stats::INVALID_IN_MAELSTROM;
@@ -26,20 +26,20 @@ impl Results {
         sentences
     }
 
-    /// Returns the reasons and observations. Those of the `lead` get the kinds of a short summary, and its headline.
-    pub(crate) fn lines(&self, lead: Option<&Lead<'_>>) -> Lines {
-        let mut writer = Writer { results: self, lead, lines: Lines::default() };
+    /// Returns the reasons and observations. Those of the `main` finding get the kinds of a short summary, and its headline.
+    pub(crate) fn lines(&self, main: Option<&MainFinding<'_>>) -> Lines {
+        let mut writer = Writer { results: self, main, lines: Lines::default() };
         writer.complete_test();
         // These reasons have no sentence of their own: the first one about the test is their finding.
-        if lead.is_some() && writer.lines.first(Kind::Finding).is_none() {
-            writer.lines.lead_with_first();
+        if main.is_some() && writer.lines.first(Kind::Finding).is_none() {
+            writer.lines.make_first_main();
         }
         writer.lines
     }
 
     /// Like [`lines`](Self::lines) for a test that ended early, without sentences about what it has not shown.
-    pub(crate) fn lines_so_far(&self, lead: Option<&Lead<'_>>) -> Lines {
-        let mut writer = Writer { results: self, lead, lines: Lines::default() };
+    pub(crate) fn lines_so_far(&self, main: Option<&MainFinding<'_>>) -> Lines {
+        let mut writer = Writer { results: self, main, lines: Lines::default() };
         writer.reasons();
         if self.reasons.contains(&Reason::Anomaly) {
             writer.finding();
@@ -149,7 +149,7 @@ impl Results {
 /// Adds the lines of a test in the order of the full summary.
 struct Writer<'a> {
     results: &'a Results,
-    lead: Option<&'a Lead<'a>>,
+    main: Option<&'a MainFinding<'a>>,
     lines: Lines,
 }
 
@@ -159,13 +159,13 @@ const fn short_if(is_short: bool, kind: Kind) -> Kind {
 }
 
 impl Writer<'_> {
-    fn leads(&self, is_wanted: impl Fn(&Reason) -> bool) -> bool {
-        self.lead.is_some_and(|lead| is_wanted(lead.reason))
+    fn is_main_reason(&self, is_wanted: impl Fn(&Reason) -> bool) -> bool {
+        self.main.is_some_and(|main| is_wanted(main.reason))
     }
 
-    /// Returns the kind of a line that explains the lead, unless an exception does.
+    /// Returns the kind of a line that explains the main finding, unless an exception does.
     fn mistake_if(&self, is_explaining: bool) -> Kind {
-        short_if(is_explaining && !self.results.exception_leads(), Kind::Mistake)
+        short_if(is_explaining && !self.results.is_exception_main(), Kind::Mistake)
     }
 
     /// Adds sentences, of which only the first has this kind.
@@ -186,7 +186,7 @@ impl Writer<'_> {
         self.logged();
         self.reasons();
 
-        let loss_kind = short_if(self.lead.is_some(), Kind::Note);
+        let loss_kind = short_if(self.main.is_some(), Kind::Note);
         if results.failure.is_some() {
             self.swapped();
             self.causes();
@@ -212,8 +212,8 @@ impl Writer<'_> {
     }
 
     fn logged(&mut self) {
-        let kind = if self.results.exception_leads() { Kind::Mistake } else { Kind::Logged };
-        let kind = short_if(self.leads(|reason| !matches!(reason, Reason::Unsupported(_))), kind);
+        let kind = if self.results.is_exception_main() { Kind::Mistake } else { Kind::Logged };
+        let kind = short_if(self.is_main_reason(|reason| !matches!(reason, Reason::Unsupported(_))), kind);
         self.lines.add(kind, self.results.logged.cause.as_ref().map(|cause| &cause.sentence));
     }
 
@@ -221,9 +221,9 @@ impl Writer<'_> {
     fn reasons(&mut self) {
         let results = self.results;
         for reason in &results.reasons {
-            let lead = self.lead.filter(|lead| lead.reason == reason);
-            self.lines.add_headline(lead.and_then(|lead| lead.headline.as_ref()));
-            let kind = |kind| short_if(lead.is_some(), kind);
+            let main = self.main.filter(|main| main.reason == reason);
+            self.lines.add_headline(main.and_then(|main| main.headline.as_ref()));
+            let kind = |kind| short_if(main.is_some(), kind);
             match reason {
                 Reason::Ended(_) => self.failure(kind(Kind::Example)),
                 Reason::ProtocolError => self.protocol_errors(kind(Kind::Example)),
@@ -275,7 +275,7 @@ impl Writer<'_> {
     /// `kind` is that of the first error.
     fn protocol_errors(&mut self, mut kind: Kind) {
         let results = self.results;
-        if self.leads(|reason| matches!(reason, Reason::Ended(_))) {
+        if self.is_main_reason(|reason| matches!(reason, Reason::Ended(_))) {
             kind = self.mistake_if(results.breach_behind_timeout().is_some());
         }
         for Failure { node, at, reason, line, unnoticed, count, .. } in &results.breaches {
@@ -293,14 +293,14 @@ impl Writer<'_> {
         let failures = self.results.failure.iter().chain(&self.results.breaches);
         if failures.filter_map(|failure| failure.line.as_deref()).any(is_from_pdb) {
             let is_explaining =
-                self.leads(|reason| matches!(reason, Reason::Ended(_) | Reason::ProtocolError));
+                self.is_main_reason(|reason| matches!(reason, Reason::Ended(_) | Reason::ProtocolError));
             self.lines.add(self.mistake_if(is_explaining), [DEBUGGER]);
         }
     }
 
     fn swapped(&mut self) {
         let Some((node, client)) = self.results.swapped else { return };
-        let kind = self.mistake_if(self.leads(|reason| matches!(reason, Reason::Ended(_))));
+        let kind = self.mistake_if(self.is_main_reason(|reason| matches!(reason, Reason::Ended(_))));
         self.lines.add(
             kind,
             [format!("n{node} sent itself a message with src {client}: src and dest may be swapped")],
@@ -308,7 +308,7 @@ impl Writer<'_> {
     }
 
     fn causes(&mut self) {
-        let mut is_short = self.lead.is_some_and(|lead| lead.has_cause);
+        let mut is_short = self.main.is_some_and(|main| main.has_cause);
         for why in &self.results.why {
             self.lines.0.push(Line::of_cause(if is_short { Kind::Cause } else { Kind::FurtherCause }, why));
             is_short = false;
@@ -318,17 +318,17 @@ impl Writer<'_> {
     /// Adds the sentences of the workload's checker, and the causes of its anomalies.
     fn finding(&mut self) {
         let results = self.results;
-        let is_lead = self.leads(|reason| *reason == Reason::Anomaly);
+        let is_main = self.is_main_reason(|reason| *reason == Reason::Anomaly);
         let mut anomalies = self.add_headline().into_iter();
         let is_explained = results.is_explained_by_isolation();
         if results.is_isolated && results.finding.verdict() == Verdict::Invalid {
-            let kind = self.mistake_if(is_lead && (is_explained || results.why.is_empty()));
+            let kind = self.mistake_if(is_main && (is_explained || results.why.is_empty()));
             self.lines.add(kind, [ISOLATED]);
         }
 
         if is_explained {
             self.lines.0.extend(anomalies.next().filter(Line::is_short).map(Line::at_end));
-            let cause = results.why.first().filter(|_| self.lead.is_some_and(|lead| lead.has_cause));
+            let cause = results.why.first().filter(|_| self.main.is_some_and(|main| main.has_cause));
             return self.lines.0.extend(cause.map(|why| Line::of_cause(Kind::Cause, why).at_end()));
         }
 
@@ -342,10 +342,10 @@ impl Writer<'_> {
     fn add_headline(&mut self) -> Vec<Line> {
         let results = self.results;
         let sentences = results.describe_anomalies();
-        if let Some(lead) = self.lead.filter(|_| results.reasons.contains(&Reason::Anomaly)) {
+        if let Some(main) = self.main.filter(|_| results.reasons.contains(&Reason::Anomaly)) {
             let headline = results.finding.headline();
             let finding = headline.as_ref().map(|headline| &headline.sentence);
-            if *lead.reason == Reason::Anomaly {
+            if *main.reason == Reason::Anomaly {
                 self.lines.add_headline(finding);
                 return anomaly_lines(sentences, headline.as_ref());
             }
@@ -366,11 +366,12 @@ impl Writer<'_> {
         }
         let remark = if is_in_maelstrom(workload) { INVALID_IN_MAELSTROM } else { "" };
         for f in stats.without_success.keys() {
-            let is_lead = self.leads(|reason| matches!(reason, Reason::NoSuccess(other) if other == f));
-            self.lines.add(short_if(is_lead, Kind::Finding), stats.explain_no_success(f, remark));
+            let is_main =
+                self.is_main_reason(|reason| matches!(reason, Reason::NoSuccess(other) if other == f));
+            self.lines.add(short_if(is_main, Kind::Finding), stats.explain_no_success(f, remark));
         }
-        let is_lead = self.leads(|reason| *reason == Reason::Unavailable);
-        self.lines.add(short_if(is_lead, Kind::Finding), stats.explain_availability());
+        let is_main = self.is_main_reason(|reason| *reason == Reason::Unavailable);
+        self.lines.add(short_if(is_main, Kind::Finding), stats.explain_availability());
 
         if *verdict != Verdict::Valid {
             self.errors();
@@ -380,7 +381,7 @@ impl Writer<'_> {
 
     fn errors(&mut self) {
         let errors = &self.results.errors;
-        let short = match self.lead.map(|lead| lead.reason) {
+        let short = match self.main.map(|main| main.reason) {
             Some(Reason::NoSuccess(_) | Reason::Unavailable) => Some((0, Kind::Example)),
             Some(Reason::Anomaly) => errors.iter().position(|error| error.is_absorbed).zip(Some(Kind::Note)),
             _ => None,

@@ -166,7 +166,7 @@ impl Lines {
 
     /// Makes the first line the finding, and the others its notes, unless a mistake explains them. An error on stderr keeps
     /// its kind.
-    pub(crate) fn lead_with_first(&mut self) {
+    pub(crate) fn make_first_main(&mut self) {
         let further = if self.first(Kind::Mistake).is_some() { Kind::Detail } else { Kind::Note };
         let others = self.0.iter_mut().filter(|line| !matches!(line.kind, Kind::Logged | Kind::Mistake));
         for (number, line) in others.enumerate() {

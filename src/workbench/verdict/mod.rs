@@ -20,11 +20,11 @@ pub(crate) mod gap;
 pub(crate) mod handling;
 mod incomplete;
 mod judge;
-pub(crate) mod lead;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
 pub(crate) mod limits;
 pub(crate) mod line;
 mod logged;
+pub(crate) mod main_finding;
 mod observed;
 mod order;
 pub(crate) mod purpose;

@@ -126,7 +126,7 @@ mod tests {
         world.waits_mut().stalls = [Stall { node: None, from: Instant::START, to: world.now() }].into();
         let results = Results::of(&world);
         assert!(results.failure.is_some());
-        assert_eq!(results.lead(&world).unwrap().name, "busy-machine");
+        assert_eq!(results.main_finding(&world).unwrap().name, "busy-machine");
     }
 
     #[test]

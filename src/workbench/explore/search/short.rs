@@ -36,7 +36,7 @@ pub(crate) fn short_failure(
     let has_time = || started.elapsed() < time && !runner.is_stopped();
     let if_failing = |plan: Plan| {
         let run = runner.run_while(plan, &has_time).filter(|run| run.results.verdict == Verdict::Invalid)?;
-        let name = run.results.lead(&run.world)?.name;
+        let name = run.results.main_finding(&run.world)?.name;
         let is_same = finding.map_or(!OF_SHORT_TESTS.contains(&name), |finding| finding == name);
         (is_same && run_with_long_recovery(runner, &run, &has_time).is_none()).then(|| Plan::of(&run.world))
     };

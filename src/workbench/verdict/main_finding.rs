@@ -30,7 +30,7 @@ fn usual_causes(finding: &str) -> String {
 }
 
 /// The reason with which a summary begins. Only its lines are in the short summary, without those of its consequences.
-pub(crate) struct Lead<'a> {
+pub(crate) struct MainFinding<'a> {
     pub(super) reason: &'a Reason,
     /// The name of the finding in the [`catalog`].
     pub(crate) name: &'static str,
@@ -56,7 +56,7 @@ impl Judgement {
             if self.verdict == Verdict::Valid {
                 return (None, lines);
             }
-            lines.lead_with_first();
+            lines.make_first_main();
             match self.finding.unknown_cause() {
                 UnknownCause::NothingToCheck => "nothing-checked",
                 UnknownCause::Undecided => "undecided",
@@ -92,15 +92,15 @@ pub(super) fn anomaly_lines(sentences: Vec<String>, headline: Option<&Headline>)
 
 impl Results {
     /// Returns `None` for a valid test.
-    pub(crate) fn lead(&self, world: &World) -> Option<Lead<'_>> {
+    pub(crate) fn main_finding(&self, world: &World) -> Option<MainFinding<'_>> {
         let reason = self.main_reason()?;
-        let lead = |name, headline, has_cause| Lead { reason, name, headline, has_cause };
-        let mut lead = match reason {
+        let main = |name, headline, has_cause| MainFinding { reason, name, headline, has_cause };
+        let mut main = match reason {
             Reason::Ended(_) => {
                 let failure = self.failure.as_ref()?;
                 let (time, noun) = (self.names.time(failure.at), failure_noun(&failure.kind));
                 let headline = format!("n{} ended the test after {time}: {noun}", failure.node);
-                lead(self.name_failure(failure, world), Some(headline), true)
+                main(self.name_failure(failure, world), Some(headline), true)
             }
             Reason::ProtocolError => {
                 let breach = self.breaches.first()?;
@@ -111,31 +111,31 @@ impl Results {
                     }
                     _ => format!("{} on stdout broke the protocol", counted(count, "line")),
                 };
-                lead(failure_name(&breach.kind), Some(headline), false)
+                main(failure_name(&breach.kind), Some(headline), false)
             }
-            Reason::Anomaly => lead(self.name_anomaly(world), None, !self.is_explained_by_isolation()),
+            Reason::Anomaly => main(self.name_anomaly(world), None, !self.is_explained_by_isolation()),
             Reason::Unresponsive => {
                 let nodes = share(self.silent.len(), world.settings().nodes, "node");
                 // Otherwise the first cause can be that of an anomaly.
                 let has_cause = self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
-                lead(reason_name(reason)?, Some(format!("{nodes} stopped responding")), has_cause)
+                main(reason_name(reason)?, Some(format!("{nodes} stopped responding")), has_cause)
             }
             Reason::Unsupported(kind) => {
                 let count =
                     world.history().iter().filter(|invocation| invocation.operation.f == *kind).count();
                 let operations = share(count, count, &format!("{kind} operation"));
                 // An error on stderr that repeats a missing handler is no cause of it.
-                return Some(lead(reason_name(reason)?, Some(format!("{operations} failed")), false));
+                return Some(main(reason_name(reason)?, Some(format!("{operations} failed")), false));
             }
-            _ => lead(reason_name(reason)?, None, false),
+            _ => main(reason_name(reason)?, None, false),
         };
 
-        if self.exception_leads() {
+        if self.is_exception_main() {
             // A missing response is a consequence of the exception. The other causes need not be.
-            lead.has_cause &= *reason != Reason::Unresponsive;
-            lead.name = EXCEPTION;
+            main.has_cause &= *reason != Reason::Unresponsive;
+            main.name = EXCEPTION;
         }
-        Some(lead)
+        Some(main)
     }
 
     /// Lists the leading error on stderr with the others, if a duplicate explains the verdict without it.
@@ -153,7 +153,7 @@ impl Results {
     }
 
     /// Whether an exception explains the verdict. It can be harmless, so a cause with a remedy comes first.
-    pub(super) fn exception_leads(&self) -> bool {
+    pub(super) fn is_exception_main(&self) -> bool {
         let has_cause = self.main_reason() == Some(&Reason::Anomaly)
             && !self.is_explained_by_isolation()
             && self.why.first().is_some_and(|why| why.remedy.is_some());
@@ -163,22 +163,22 @@ impl Results {
     /// Returns the next step: advice that holds for each cause that is still possible, or else the next command.
     ///
     /// A summary that `shows_calls` in place of a cause needs no command for the events.
-    pub(crate) fn help(&self, lead: &Lead<'_>, world: &World, shows_calls: bool) -> Option<String> {
+    pub(crate) fn help(&self, main: &MainFinding<'_>, world: &World, shows_calls: bool) -> Option<String> {
         let remedy =
-            self.why.first().and_then(|why| why.remedy).filter(|_| lead.has_cause && lead.name != EXCEPTION);
+            self.why.first().and_then(|why| why.remedy).filter(|_| main.has_cause && main.name != EXCEPTION);
         // The logs of replicas can agree on a write for which a client got an error.
         let may_disagree =
-            lead.name == "nonlinearizable" && world.has_messages_between_nodes() && !self.shows_failed_write;
-        let step = match (remedy, lead.reason) {
+            main.name == "nonlinearizable" && world.has_messages_between_nodes() && !self.shows_failed_write;
+        let step = match (remedy, main.reason) {
             (Some(remedy), _) => remedy.to_owned(),
-            _ if OWN_CAUSES.contains(&lead.name) => return catalog::next_step(lead.name, self.workload),
-            _ if lead.name == NOT_A_MESSAGE => return self.help_for_line(),
+            _ if OWN_CAUSES.contains(&main.name) => return catalog::next_step(main.name, self.workload),
+            _ if main.name == NOT_A_MESSAGE => return self.help_for_line(),
             _ if may_disagree => AGREE.to_owned(),
             (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
             _ if shows_calls => return None,
-            (_, Reason::Anomaly | Reason::Unresponsive) => format!("{EVENTS}; {}", usual_causes(lead.name)),
-            (_, Reason::Unavailable) => usual_causes(lead.name),
-            _ => return catalog::next_step(lead.name, self.workload),
+            (_, Reason::Anomaly | Reason::Unresponsive) => format!("{EVENTS}; {}", usual_causes(main.name)),
+            (_, Reason::Unavailable) => usual_causes(main.name),
+            _ => return catalog::next_step(main.name, self.workload),
         };
         Some(if self.has_exception() { format!("first check the error on stderr; {step}") } else { step })
     }
