@@ -155,7 +155,7 @@ impl<'a> Output<'a> {
         }
         outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
         outcome.reduced = matches!(size, Size::Reduced { .. });
-        if let Size::Reduced { plan: Plan { chance: Some(_), .. }, saved: Some(file), .. } = size {
+        if let Size::Reduced { plan: Plan { seed_counts: Some(_), .. }, saved: Some(file), .. } = size {
             // `--last` can run in another folder.
             outcome.saved = Some(path::absolute(file)?.to_string_lossy().into_owned());
         }

@@ -25,8 +25,8 @@ use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::World;
-use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
+use crate::workbench::world::seed_counts::SeedCounts;
 
 const FLAG: &str = "--regressions";
 
@@ -190,7 +190,9 @@ pub(super) fn save(
     if choice.has_short_faults {
         print_note(&SHORT_FAULTS);
     }
-    if let Some(Chance { needed, tried, failed }) = choice.plan.chance.filter(|chance| !chance.is_enough()) {
+    if let Some(SeedCounts { needed, tried, failed }) =
+        choice.plan.seed_counts.filter(|seed_counts| !seed_counts.is_enough())
+    {
         let result = match tried {
             0 => "has run with no other seed".to_owned(),
             _ => format!("failed in only {failed} of {tried} other seeds"),
@@ -205,16 +207,16 @@ pub(super) fn save(
 }
 
 fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
-    let text_with = |chance| {
+    let text_with = |seed_counts| {
         let mut text = Vec::new();
-        Plan { chance, ..plan.clone() }.write(&mut text).map(|()| text)
+        Plan { seed_counts, ..plan.clone() }.write(&mut text).map(|()| text)
     };
     // The counts of seeds depend on the speed of the machine, so they make no second file for the same test.
     let file = folder.join(file_name(plan.workload.name(), finding, &text_with(None)?));
 
     // A file that a user has edited stays. One that only lacks a measurement gets it.
-    let unmeasured = [text_with(None)?, text_with(Some(Chance::new(0, 0)))?];
-    let text = text_with(plan.chance)?;
+    let unmeasured = [text_with(None)?, text_with(Some(SeedCounts::new(0, 0)))?];
+    let text = text_with(plan.seed_counts)?;
     if !file.exists() || fs::read(&file).is_ok_and(|old| old != text && unmeasured.contains(&old)) {
         replace_file(&file, &String::from_utf8_lossy(&text)).map_err(with_path(&file))?;
     }

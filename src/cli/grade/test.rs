@@ -63,7 +63,7 @@ impl Test {
         // Each test finds out whether its program has a race detector.
         let mut gaps = Gaps::of_plan(&job.plan, || None);
         gaps.extend(skipped);
-        let has_seeds_of_plan = job.plan.chance.is_some() && !own.has("--seed") && task.seeds.is_none();
+        let has_seeds_of_plan = job.plan.seed_counts.is_some() && !own.has("--seed") && task.seeds.is_none();
         let world = World::of_plan(job.plan).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
         task.requirements.check_workload(world.workload().name()).map_err(invalid)?;

@@ -204,7 +204,7 @@ impl<'a> Job<'a> {
 
     /// Whether the test runs all seeds that its plan needs, because no flag chooses the seeds.
     pub(in crate::cli) fn has_seeds_of_plan(&self) -> bool {
-        self.plan.chance.is_some()
+        self.plan.seed_counts.is_some()
             && self.program.is_virtual
             && self.flags.only(&["--seed", "--test-count"]).is_empty()
     }

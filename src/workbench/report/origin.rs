@@ -40,7 +40,7 @@ pub(crate) fn record(
         }
         inherit(&mut plan.origin, &given.origin);
         if plan.origin.extent != Extent::Cut {
-            plan.chance = given.chance;
+            plan.seed_counts = given.seed_counts;
         }
     }
     plan.origin.overrides_report = plan.origin != shown;

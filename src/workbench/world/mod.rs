@@ -3,12 +3,12 @@
 //! A driver passes in the time and the lines that nodes write. It delivers the lines of each [inbox](World::inbox) to
 //! its node: to a process in real time, or to a node in virtual time.
 
-pub(crate) mod chance;
 mod clients;
 mod early_end;
 pub(crate) mod origin;
 #[doc(hidden)]
 pub mod plan;
+pub(crate) mod seed_counts;
 pub(crate) mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -556,7 +556,7 @@ impl Plan {
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
         let origin =
             Origin { writer: writer_of_file(settings.search.requires_progress), ..Origin::default() };
-        Self { workload: world.workload(), settings, operations: None, origin, chance: None }
+        Self { workload: world.workload(), settings, operations: None, origin, seed_counts: None }
     }
 }
 

@@ -28,8 +28,8 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use thiserror::Error;
 
-use super::chance::Chance;
 use super::origin::{Origin, Writer};
+use super::seed_counts::SeedCounts;
 use crate::json::parser::Parser;
 use crate::json::write::{WriteJson as _, write_field};
 use crate::time::Duration;
@@ -59,7 +59,7 @@ pub struct Plan {
     pub operations: Option<Vec<PlannedOperation>>,
     pub(crate) origin: Origin,
     /// `None` if one seed tests the plan.
-    pub(crate) chance: Option<Chance>,
+    pub(crate) seed_counts: Option<SeedCounts>,
 }
 
 /// An operation with its time.
@@ -97,7 +97,7 @@ impl Plan {
         settings: Settings,
         operations: Option<Vec<PlannedOperation>>,
     ) -> Self {
-        Self { workload, settings, operations, origin: Origin::default(), chance: None }
+        Self { workload, settings, operations, origin: Origin::default(), seed_counts: None }
     }
 
     /// Returns the plan with the seed that is `offset` after its own.
@@ -111,12 +111,12 @@ impl Plan {
     /// Number of seeds that test a fix of the plan's failure.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn needed_seeds(&self) -> u64 {
-        self.chance.map_or(1, |chance| chance.needed.into())
+        self.seed_counts.map_or(1, |seed_counts| seed_counts.needed.into())
     }
 
     /// Whether the file says more than the recording of a test does.
     pub(crate) fn needs_version_5(&self) -> bool {
-        self.origin.is_stated() || self.chance.is_some()
+        self.origin.is_stated() || self.seed_counts.is_some()
     }
 
     /// Whether the plan lists too few operations for each kind to succeed.
@@ -245,7 +245,7 @@ impl Plan {
         if self.origin.is_stated() {
             members.push(("origin", json!(self.origin)));
         }
-        members.extend(self.chance.map(|chance| ("seeds", json!(chance))));
+        members.extend(self.seed_counts.map(|seed_counts| ("seeds", json!(seed_counts))));
 
         let has_start_spread = settings.search.start_spread > Duration::ZERO;
         if has_start_spread {
@@ -296,8 +296,8 @@ impl Plan {
             ..file.origin.take().unwrap_or_default()
         };
 
-        let chance = file.seeds;
-        if chance.is_some_and(|chance| chance.needed == 0) {
+        let seed_counts = file.seeds;
+        if seed_counts.is_some_and(|seed_counts| seed_counts.needed == 0) {
             return Err(expected("seeds.needed", "at least 1", 0));
         }
 
@@ -308,7 +308,7 @@ impl Plan {
             Some(rows) => Some(parse_operations(rows, workload, settings.workers)?),
             None => None,
         };
-        Ok(Self { workload, settings, operations, origin, chance })
+        Ok(Self { workload, settings, operations, origin, seed_counts })
     }
 }
 
@@ -503,7 +503,7 @@ struct File {
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
     origin: Option<Origin>,
-    seeds: Option<Chance>,
+    seeds: Option<SeedCounts>,
 }
 
 impl File {

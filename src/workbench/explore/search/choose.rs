@@ -13,8 +13,8 @@ use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::{FoundFailure, signature};
 use crate::workbench::verdict::effects::idle_kinds;
 use crate::workbench::world::World;
-use crate::workbench::world::chance::{Chance, rate};
 use crate::workbench::world::plan::Plan;
+use crate::workbench::world::seed_counts::{SeedCounts, rate};
 
 /// Seeds that run between two comparisons of the plans. The number of threads does not change the choice.
 const ROUND_SEEDS: u32 = 4;
@@ -74,7 +74,7 @@ impl<'a> Measurement<'a> {
             let mut candidates = [Candidate::new(reduced.clone(), 1.0)];
             self.compare(&mut candidates);
             if candidates[0].tried > 0 {
-                reduced.chance = candidates[0].chance();
+                reduced.seed_counts = candidates[0].seed_counts();
             }
         }
     }
@@ -115,9 +115,9 @@ impl<'a> Measurement<'a> {
             best = self.compare(&mut candidates);
         }
 
-        reduced.chance = candidates[0].chance();
+        reduced.seed_counts = candidates[0].seed_counts();
         let chosen = candidates.swap_remove(best);
-        Choice { plan: Plan { chance: chosen.chance(), ..chosen.plan }, has_short_faults }
+        Choice { plan: Plan { seed_counts: chosen.seed_counts(), ..chosen.plan }, has_short_faults }
     }
 
     /// Returns the plan before its reduction, [without idle faults](Self::without_idle_faults).
@@ -205,9 +205,9 @@ impl Candidate {
         self.failed == self.tried
     }
 
-    fn chance(&self) -> Option<Chance> {
+    fn seed_counts(&self) -> Option<SeedCounts> {
         let is_certain = self.has_always_failed() && self.tried >= ROUND_SEEDS;
-        (!is_certain).then(|| Chance::new(self.tried, self.failed))
+        (!is_certain).then(|| SeedCounts::new(self.tried, self.failed))
     }
 
     /// The work counts less than the rate, because the number of seeds is limited.

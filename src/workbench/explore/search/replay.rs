@@ -12,8 +12,8 @@ use crate::workbench::text::format::counted;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
-use crate::workbench::world::chance::Chance;
 use crate::workbench::world::plan::Plan;
+use crate::workbench::world::seed_counts::SeedCounts;
 
 /// The error if the failed seed passes in the run for its report.
 pub(crate) const NOT_REPEATED: &str =
@@ -25,7 +25,7 @@ pub(crate) struct Replay {
     shown: (Rank, u64),
     passed: usize,
     unknown: usize,
-    chance: Chance,
+    seed_counts: SeedCounts,
     /// The requests of all seeds.
     pub(crate) handling: Handling,
 }
@@ -53,7 +53,9 @@ impl Replay {
         jobs: usize,
         show: &(dyn Fn(String) + Sync),
     ) -> io::Result<Option<Self>> {
-        let (Some(chance), true) = (plan.chance, runner.driver().is_virtual()) else { return Ok(None) };
+        let (Some(seed_counts), true) = (plan.seed_counts, runner.driver().is_virtual()) else {
+            return Ok(None);
+        };
         let mut quiet = plan.clone();
         quiet.settings.logging = Logging { sent: false, received: false };
 
@@ -61,12 +63,12 @@ impl Replay {
             shown: (Rank::Undecided, 0),
             passed: 0,
             unknown: 0,
-            chance,
+            seed_counts,
             handling: Handling::NONE,
         });
         let fails = |seeded: &Plan| {
             let offset = seeded.settings.seed.wrapping_sub(plan.settings.seed);
-            show(format!("seed {} of {}", offset + 1, chance.needed));
+            show(format!("seed {} of {}", offset + 1, seed_counts.needed));
             let run = run_and_judge(runner, seeded);
             let (rank, handling) = (Rank::of(&run, seeded), Handling::of(&run.world));
 
@@ -80,7 +82,7 @@ impl Replay {
         if !fails(&quiet) {
             // Tests that share files or ports would disturb each other.
             let jobs = if runner.sharing.has_reached_machine() { 1 } else { jobs };
-            let mut others = (1..chance.needed).map(|offset| quiet.with_later_seed(offset.into()));
+            let mut others = (1..seed_counts.needed).map(|offset| quiet.with_later_seed(offset.into()));
             with_threads(jobs, &fails, &|| !runner.is_stopped(), |trials| trials.run(&mut others));
         }
         runner.check_stopped()?;
@@ -92,7 +94,7 @@ impl Replay {
         shown: (Rank::Failed, 0),
         passed: 0,
         unknown: 0,
-        chance: Chance { needed: 1, tried: 0, failed: 0 },
+        seed_counts: SeedCounts { needed: 1, tried: 0, failed: 0 },
         handling: Handling::NONE,
     };
 
@@ -117,9 +119,10 @@ impl fmt::Display for Replay {
         if self.unknown > 0 {
             write!(f, " ({} more unknown)", self.unknown)?;
         }
-        let Chance { tried, failed, .. } = self.chance;
+        let SeedCounts { tried, failed, .. } = self.seed_counts;
         if tried > 0 {
-            let passed = Chance { needed: u32::try_from(self.passed).unwrap_or(u32::MAX), ..self.chance };
+            let passed =
+                SeedCounts { needed: u32::try_from(self.passed).unwrap_or(u32::MAX), ..self.seed_counts };
             let doubt = if passed.is_enough() { "" } else { ", so it can remain: also search again" };
             write!(f, "; with the bug, {failed} of {tried} failed{doubt}")?;
         }

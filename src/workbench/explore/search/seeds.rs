@@ -54,7 +54,7 @@ impl Seeds {
             settings,
             operations: self.operations.clone(),
             origin: self.origin.clone(),
-            chance: None,
+            seed_counts: None,
         }
     }
 

@@ -14,7 +14,7 @@ const MARGIN: u32 = 2;
 /// The field `seeds` of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Chance {
+pub(crate) struct SeedCounts {
     /// The number of seeds to run, from the plan's own seed on.
     pub(crate) needed: u32,
     /// The other seeds that ran with the bug.
@@ -25,7 +25,7 @@ pub(crate) struct Chance {
     pub(crate) failed: u32,
 }
 
-impl Chance {
+impl SeedCounts {
     pub(crate) fn new(tried: u32, failed: u32) -> Self {
         let with = |needed| Self { needed, tried, failed };
         let enough = (1..SEEDS_MAX).find(|&seeds| with(seeds).is_enough()).unwrap_or(SEEDS_MAX);
@@ -56,8 +56,8 @@ mod tests {
         for rate in [0.1, 0.2, 0.5, 0.8] {
             let mut failures = |seeds: u32| (0..seeds).map(|_| u32::from(rng.f64() < rate)).sum::<u32>();
             let is_missed = |_: &u32| {
-                let chance = Chance::new(20, failures(20));
-                failures(chance.needed) == 0
+                let seed_counts = SeedCounts::new(20, failures(20));
+                failures(seed_counts.needed) == 0
             };
             let misses = (0..2000).filter(is_missed).count();
             assert!(misses <= 100, "{misses} of 2000 at the rate {rate}");
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_rare_failure_gets_the_maximum() {
-        let rare = Chance::new(100, 1);
+        let rare = SeedCounts::new(100, 1);
         assert_eq!((rare.needed, rare.is_enough()), (SEEDS_MAX, false));
     }
 }
