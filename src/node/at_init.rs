@@ -12,7 +12,7 @@ use super::running::{HandlerBox, Running};
 use crate::assertions::fail_test;
 use crate::store::{BadRecord, Records};
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{Offer, Uptake};
+use crate::wire::one_pass::{ReadStatus, UnreadLines};
 
 /// Creates a node's handler when `init` arrives, so its state can depend on the node's id and peers.
 ///
@@ -81,15 +81,17 @@ impl<H> Running<H> {
     }
 }
 
-/// Passes an offer of lines to the handler, once it exists.
+/// Passes unread lines to the handler, once it exists.
 fn take_offer<H: Handler>(
     at_init: &mut HandlerBox<AtInit<H>>,
-    offer: Offer<'_, '_>,
+    unread: UnreadLines<'_, '_>,
     cx: &mut Context<'_, AtInit<H>>,
-) -> Uptake {
-    let (Some(running), Some(take)) = (&mut at_init.running, H::__TAKE_OFFER) else { return Uptake::NotNow };
+) -> ReadStatus {
+    let (Some(running), Some(take)) = (&mut at_init.running, H::__TAKE_OFFER) else {
+        return ReadStatus::NotNow;
+    };
     let (handler, mut cx) = running.enter(cx);
-    take(handler, offer, &mut cx)
+    take(handler, unread, &mut cx)
 }
 
 impl<H: Handler> Handler for AtInit<H> {

@@ -10,7 +10,7 @@ use super::request::Request;
 use super::running::HandlerBox;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{Offer, Uptake};
+use crate::wire::one_pass::{ReadStatus, UnreadLines};
 use crate::wire::out::HIGH_WATER;
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node.
@@ -142,22 +142,22 @@ impl<H: TypedHandler> Handler for H {
 #[inline(never)]
 fn take_offer<H: TypedHandler>(
     handler: &mut HandlerBox<H>,
-    offer: Offer<'_, '_>,
+    unread: UnreadLines<'_, '_>,
     cx: &mut Context<'_, H>,
-) -> Uptake {
+) -> ReadStatus {
     if cx.core.boundary.is_on() {
-        return Uptake::Refused;
+        return ReadStatus::Refused;
     }
     if cx.core.cluster.is_none() {
-        return Uptake::NotNow;
+        return ReadStatus::NotNow;
     }
 
-    offer.take(
+    unread.take(
         #[inline(always)]
         |body, envelope| {
             // The previous request can have switched the boundary on.
             if cx.core.boundary.is_on() || !cx.core.is_receiver(envelope) || envelope.body.kind == "init" {
-                return Uptake::Refused;
+                return ReadStatus::Refused;
             }
             cx.core.writer.counters.lines += 1;
             cx.core.writer.record_received(envelope, true);
@@ -170,7 +170,7 @@ fn take_offer<H: TypedHandler>(
                 )
             });
             settle(handler, cx);
-            if cx.out.len() < HIGH_WATER { Uptake::Taken } else { Uptake::Full }
+            if cx.out.len() < HIGH_WATER { ReadStatus::Taken } else { ReadStatus::Full }
         },
     )
 }

@@ -30,14 +30,14 @@ const FLAT_BODY_MAX: usize = 200;
 
 /// The lines from one without a template on.
 #[derive(Debug)]
-pub struct Offer<'l, 'r> {
+pub struct UnreadLines<'l, 'r> {
     pub(super) lines: &'r mut Lines<'l>,
     pub(super) templates: &'r mut Templates,
 }
 
-/// The result of an [`Offer`].
+/// The result of reading [`UnreadLines`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Uptake {
+pub enum ReadStatus {
     /// At least one line is taken.
     Taken,
     /// The same, and the receiver can take no further line.
@@ -48,36 +48,36 @@ pub enum Uptake {
     NotNow,
 }
 
-impl<'l> Offer<'l, '_> {
-    /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`Uptake::Taken`]. If there are templates,
+impl<'l> UnreadLines<'l, '_> {
+    /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`ReadStatus::Taken`]. If there are templates,
     /// this ends after one line, because they come first.
     ///
     /// `handle` takes the body out of its `Option`. By value, each closure on the way would copy it.
     #[inline(always)]
     pub(crate) fn take<T: Deserialize<'l>>(
         self,
-        mut handle: impl FnMut(&mut Option<T>, &Envelope<'_>) -> Uptake,
-    ) -> Uptake {
+        mut handle: impl FnMut(&mut Option<T>, &Envelope<'_>) -> ReadStatus,
+    ) -> ReadStatus {
         let Self { lines, templates } = self;
-        let Some((bytes, text)) = lines.ahead() else { return Uptake::NotNow };
+        let Some((bytes, text)) = lines.ahead() else { return ReadStatus::NotNow };
         let end = if templates.known.is_empty() { text.len() } else { 0 };
         let has_few_templates = FEW_TEMPLATES.contains(&templates.known.len());
         let (nested, tape) = templates.memory();
-        let Some(pass) = Pass::new(bytes, text, nested, tape) else { return Uptake::NotNow };
+        let Some(pass) = Pass::new(bytes, text, nested, tape) else { return ReadStatus::NotNow };
 
         // One guard for all lines: a body that leaves a guard is copied.
         let mut is_in_type = false;
         let result = catch_unwind(AssertUnwindSafe(|| {
             let mut body = BodyPass::new(pass);
             loop {
-                let uptake = take_line(&mut body, lines, has_few_templates, &mut is_in_type, &mut handle);
-                if uptake != Some(Uptake::Taken) || body.pass.at() >= end {
-                    return uptake.unwrap_or(Uptake::Refused);
+                let status = take_line(&mut body, lines, has_few_templates, &mut is_in_type, &mut handle);
+                if status != Some(ReadStatus::Taken) || body.pass.at() >= end {
+                    return status.unwrap_or(ReadStatus::Refused);
                 }
             }
         }));
         // The other reader repeats a panic of `T`, if the line is a request at all.
-        result.unwrap_or_else(|panic| if is_in_type { Uptake::Refused } else { resume_unwind(panic) })
+        result.unwrap_or_else(|panic| if is_in_type { ReadStatus::Refused } else { resume_unwind(panic) })
     }
 }
 
@@ -90,8 +90,8 @@ fn take_line<'l, T: Deserialize<'l>>(
     lines: &mut Lines<'l>,
     leaves_flat_body: bool,
     is_in_type: &mut bool,
-    handle: &mut impl FnMut(&mut Option<T>, &Envelope<'_>) -> Uptake,
-) -> Option<Uptake> {
+    handle: &mut impl FnMut(&mut Option<T>, &Envelope<'_>) -> ReadStatus,
+) -> Option<ReadStatus> {
     let start = body.pass.at();
     body.pass.start_line();
     let mut head = Head::default();
@@ -116,7 +116,7 @@ fn take_line<'l, T: Deserialize<'l>>(
     let all = body.pass.text();
     let text = Text { line: all.get(start..body.pass.at() - 1)?, ..all };
     if !lines.allows(text.line.len()) {
-        return Some(Uptake::NotNow);
+        return Some(ReadStatus::NotNow);
     }
 
     let tape = LazyTape::new(text, range);
@@ -127,11 +127,11 @@ fn take_line<'l, T: Deserialize<'l>>(
         body: Body::new(Cow::Borrowed(kind), body.msg_id.map(Integer::new), None, text, Members::Lazy(&tape)),
         is_bare: !head.has_id,
     });
-    let uptake = handle(&mut value, &envelope);
-    if matches!(uptake, Uptake::Taken | Uptake::Full) {
+    let status = handle(&mut value, &envelope);
+    if matches!(status, ReadStatus::Taken | ReadStatus::Full) {
         lines.advance(text.line.len());
     }
-    Some(uptake)
+    Some(status)
 }
 
 /// Whether a body certainly fits into a template, and has no nested values other than arrays of numbers.
