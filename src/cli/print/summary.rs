@@ -82,13 +82,13 @@ impl Summary<'_> {
 
     fn events(&self) -> Option<(&'static str, String)> {
         let Outcome { verdict, failure, wrong_operations, moment, .. } = self.outcome;
-        let has_way = moment.as_ref().is_some_and(|moment| moment.is_way);
-        if *verdict == Status::Valid && !has_way {
+        let has_path = moment.as_ref().is_some_and(|moment| moment.is_path);
+        if *verdict == Status::Valid && !has_path {
             return None;
         }
         let folder = self.folder?;
         let is_anomaly = *verdict == Status::Invalid && failure.is_none() && !wrong_operations.is_empty();
-        let option = if is_anomaly || has_way || !self.outcome.calls.is_empty() { " --moment" } else { "" };
+        let option = if is_anomaly || has_path || !self.outcome.calls.is_empty() { " --moment" } else { "" };
         Some(("events", format!("{} logs {}{option}", self.program, quoted(folder.as_os_str()))))
     }
 

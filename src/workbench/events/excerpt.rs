@@ -38,12 +38,12 @@ const STEP_DISTANCE_MAX: usize = 200;
 
 /// Returns at most [`EVENTS_MAX`] events, in their order.
 pub(crate) fn of_moment<'a>(log: &'a Log, moment: &Moment) -> Vec<&'a Record> {
-    if moment.is_way {
-        let is_on_way = |record: &&Record| {
+    if moment.is_path {
+        let is_on_path = |record: &&Record| {
             record.operation.is_some_and(|index| moment.operations.contains(&index))
                 || record.message.is_some_and(|id| moment.messages.contains(&(id as u64)))
         };
-        return log.records.iter().filter(is_on_way).take(EVENTS_MAX).collect();
+        return log.records.iter().filter(is_on_path).take(EVENTS_MAX).collect();
     }
 
     let mut excerpt = Excerpt { log, moment, chosen: BTreeSet::new() };

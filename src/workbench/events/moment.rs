@@ -17,7 +17,7 @@ use crate::workbench::history::data::Data;
 use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::focus::Focus;
-use crate::workbench::verdict::spread::Way;
+use crate::workbench::verdict::spread::ValuePath;
 use crate::workbench::world::World;
 
 /// Maximum operations of each source of evidence, and maximum messages.
@@ -39,9 +39,9 @@ pub(crate) struct Moment {
     pub(crate) value: Option<i64>,
     /// The first difference from the test without a fault, if a reduction has run that test.
     pub(crate) difference: Option<Place>,
-    /// Whether nothing is wrong, and the messages are the way of a value in a test that has missed a limit.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_way: bool,
+    /// Whether nothing is wrong, and the messages are the path of a value in a test that has missed a limit.
+    #[serde(rename = "is_way", default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_path: bool,
 }
 
 /// A time at a node.
@@ -58,8 +58,8 @@ pub(crate) struct Place {
 impl Moment {
     /// Returns `None` if the test has passed, or if its verdict is about no single event.
     pub(crate) fn of(world: &World, results: &Results) -> Option<Self> {
-        if let Some(way) = &results.excess.way {
-            return Self::of_way(way, world);
+        if let Some(path) = &results.excess.path {
+            return Self::of_path(path, world);
         }
         let focus = Focus::of(world, results)?.at_end_of_anomaly(world, results);
         let error = match focus.operation {
@@ -72,7 +72,7 @@ impl Moment {
             operations: Vec::new(),
             messages: Vec::new(),
             value: None,
-            is_way: false,
+            is_path: false,
             difference: results.difference.map(|(node, at)| Place::new(Some(node), at)),
         };
 
@@ -86,15 +86,15 @@ impl Moment {
         Some(moment)
     }
 
-    fn of_way(way: &Way, world: &World) -> Option<Self> {
+    fn of_path(path: &ValuePath, world: &World) -> Option<Self> {
         Some(Self {
-            place: Place::end_of(way.operation, world)?,
-            noticed_us: way.arrived.as_micros(),
-            operations: vec![way.operation],
-            messages: way.hops.iter().map(|hop| hop.message.id).collect(),
-            value: Some(way.value),
+            place: Place::end_of(path.operation, world)?,
+            noticed_us: path.arrived.as_micros(),
+            operations: vec![path.operation],
+            messages: path.hops.iter().map(|hop| hop.message.id).collect(),
+            value: Some(path.value),
             difference: None,
-            is_way: true,
+            is_path: true,
         })
     }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::line::{Kind, Lines};
-use super::spread::{Hop, Spread, Way, between_servers};
+use super::spread::{Hop, Spread, ValuePath, between_servers};
 use crate::json::text::beginning;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{counted, list, millis, thousands};
@@ -25,7 +25,7 @@ const MEDIAN: f64 = 0.5;
 pub(crate) struct Excess {
     pub(crate) lines: Lines,
     /// The value at which the page opens.
-    pub(crate) way: Option<Way>,
+    pub(crate) path: Option<ValuePath>,
 }
 
 impl Excess {
@@ -40,16 +40,17 @@ impl Excess {
         }
 
         let spread = Spread::of(world);
-        let way = spread.as_ref().map(|spread| spread.way(latency.map_or(MEDIAN, |(quantile, _)| quantile)));
+        let path =
+            spread.as_ref().map(|spread| spread.path(latency.map_or(MEDIAN, |(quantile, _)| quantile)));
         let mut lines = Lines::default();
         if has_many_messages {
             lines.add(Kind::Cause, describe_messages(world, spread.as_ref()));
         }
-        if let Some(((quantile, measured_ms), way)) = latency.zip(way.as_ref()) {
-            lines.add(Kind::Cause, [describe_way(way, quantile, measured_ms)]);
-            lines.add(Kind::Hop, way.hops.iter().map(describe_hop));
+        if let Some(((quantile, measured_ms), path)) = latency.zip(path.as_ref()) {
+            lines.add(Kind::Cause, [describe_path(path, quantile, measured_ms)]);
+            lines.add(Kind::Hop, path.hops.iter().map(describe_hop));
         }
-        Self { lines, way }
+        Self { lines, path }
     }
 }
 
@@ -81,10 +82,10 @@ fn describe_messages(world: &World, spread: Option<&Spread<'_>>) -> Option<Strin
     ))
 }
 
-fn describe_way(way: &Way, quantile: f64, measured_ms: f64) -> String {
-    let Way { value, added, arrived, hops, .. } = way;
+fn describe_path(path: &ValuePath, quantile: f64, measured_ms: f64) -> String {
+    let ValuePath { value, added, arrived, hops, .. } = path;
     let sort = if quantile > MEDIAN { "slow" } else { "typical" };
-    // Only a node that holds a value back, or a way outside the journal, makes reads lack it for longer.
+    // Only a node that holds a value back, or a path outside the journal, makes reads lack it for longer.
     let reads = if millis(*arrived - *added) < measured_ms {
         format!("; this does not explain that reads lacked such a value for {measured_ms:.0} ms")
     } else {

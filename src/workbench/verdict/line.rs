@@ -37,7 +37,7 @@ pub(crate) enum Kind {
     Mistake,
     /// A cause that the journal proves.
     Cause,
-    /// A message on the way of a slow value.
+    /// A message on the path of a slow value.
     Hop,
     /// The title of the messages of a wrong operation.
     Operation,

@@ -7,9 +7,9 @@ use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::number::IDENTIFYING_MIN;
 use crate::workbench::world::World;
 
-/// The way of a value from its client to the node that got it last.
+/// The path of a value from its client to the node that got it last.
 #[derive(Clone, Debug)]
-pub(crate) struct Way {
+pub(crate) struct ValuePath {
     pub(crate) value: i64,
     /// The operation that added the value, as an index into the history.
     pub(crate) operation: usize,
@@ -90,14 +90,14 @@ impl<'a> Spread<'a> {
         (!values.is_empty() && !useful.is_empty()).then_some(Self { values, useful: useful.len() })
     }
 
-    /// Returns the way at a quantile of the times, from 0 for the quickest to 1 for the slowest.
+    /// Returns the path at a quantile of the times, from 0 for the quickest to 1 for the slowest.
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
         clippy::cast_precision_loss,
         reason = "it is an index"
     )]
-    pub(super) fn way(&self, quantile: f64) -> Way {
+    pub(super) fn path(&self, quantile: f64) -> ValuePath {
         let rank = ((self.values.len() as f64 * quantile) as usize).min(self.values.len() - 1);
         let (value, operation, last, ref arrivals) = self.values[rank];
         let mut hops = Vec::new();
@@ -111,7 +111,7 @@ impl<'a> Spread<'a> {
             });
         }
         hops.reverse();
-        Way { value, operation, added: arrivals[&node].0, arrived: arrivals[&last].0, hops }
+        ValuePath { value, operation, added: arrivals[&node].0, arrived: arrivals[&last].0, hops }
     }
 }
 

@@ -8,7 +8,7 @@ use crate::workbench::events::moment::Moment;
 use crate::workbench::report::finished::Report;
 use crate::workbench::text::format::printable;
 use crate::workbench::verdict::focus::Focus;
-use crate::workbench::verdict::spread::Way;
+use crate::workbench::verdict::spread::ValuePath;
 
 /// Maximum numbers of operations and of messages with a label, apart from the selection.
 const LABELLED_MAX: usize = 3;
@@ -21,8 +21,8 @@ const MARGIN_MIN: Duration = Duration::from_millis(50);
 /// The span contains them all, except for a final read that has only noticed the damage.
 pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Option<Json> {
     let Report { world, results, .. } = report;
-    if let Some(way) = &results.excess.way {
-        return Some(of_way(way));
+    if let Some(path) = &results.excess.path {
+        return Some(of_path(path));
     }
     let focus = Focus::of(world, results)?;
     let (mut operations, mut messages) = match results.why.first() {
@@ -86,18 +86,18 @@ pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Opt
     }))
 }
 
-fn of_way(way: &Way) -> Json {
-    let margin = margin(way.arrived - way.added);
+fn of_path(path: &ValuePath) -> Json {
+    let margin = margin(path.arrived - path.added);
     json!({
         "operation": null,
         "reason": null,
         "node": null,
-        "moment": {"operation": way.operation, "message": null, "node": null, "at": way.added.as_micros()},
-        "operations": [way.operation],
+        "moment": {"operation": path.operation, "message": null, "node": null, "at": path.added.as_micros()},
+        "operations": [path.operation],
         "calls": [],
-        "messages": way.hops.iter().map(|hop| hop.message.id).collect::<Vec<_>>(),
-        "from": way.added.as_micros().saturating_sub(margin),
-        "to": way.arrived.as_micros() + margin,
+        "messages": path.hops.iter().map(|hop| hop.message.id).collect::<Vec<_>>(),
+        "from": path.added.as_micros().saturating_sub(margin),
+        "to": path.arrived.as_micros() + margin,
     })
 }
 
