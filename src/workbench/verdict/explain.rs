@@ -276,7 +276,7 @@ impl Writer<'_> {
     fn protocol_errors(&mut self, mut kind: Kind) {
         let results = self.results;
         if self.is_main_reason(|reason| matches!(reason, Reason::Ended(_))) {
-            kind = self.mistake_if(results.breach_behind_timeout().is_some());
+            kind = self.mistake_if(results.violation_behind_timeout().is_some());
         }
         for Failure { node, at, reason, line, unnoticed, count, .. } in &results.breaches {
             let times = if *count > 1 { format!(", {count} times") } else { String::new() };

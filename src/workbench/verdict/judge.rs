@@ -37,9 +37,9 @@ impl Results {
             self.reasons.extend(self.reasons_of_machine(world));
         }
         if reason::verdict(&self.reasons, purpose) == Verdict::Valid {
-            if let Some((requirement, breach)) = requirement::unmet(world, &self.names, self.is_isolated) {
-                self.reasons.push(Reason::Unmet(requirement, breach.sentence));
-                self.unmet_operations = breach.operations;
+            if let Some((requirement, violation)) = requirement::unmet(world, &self.names, self.is_isolated) {
+                self.reasons.push(Reason::Unmet(requirement, violation.sentence));
+                self.unmet_operations = violation.operations;
             }
             if reads_after_probes(world.workload(), world.settings()) {
                 self.reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));

@@ -103,15 +103,15 @@ impl Results {
                 main(self.name_failure(failure, world), Some(headline), true)
             }
             Reason::ProtocolError => {
-                let breach = self.breaches.first()?;
-                let count = usize::try_from(breach.count).unwrap_or(usize::MAX);
-                let headline = match breach.kind {
+                let violation = self.breaches.first()?;
+                let count = usize::try_from(violation.count).unwrap_or(usize::MAX);
+                let headline = match violation.kind {
                     FailureKind::Protocol(ProtocolErrorKind::WrongResponse { .. }) => {
                         format!("{} had a wrong type or field", counted(count, "response"))
                     }
                     _ => format!("{} on stdout broke the protocol", counted(count, "line")),
                 };
-                main(failure_name(&breach.kind), Some(headline), false)
+                main(failure_name(&violation.kind), Some(headline), false)
             }
             Reason::Anomaly => main(self.name_anomaly(world), None, !self.is_explained_by_isolation()),
             Reason::Unresponsive => {
@@ -185,13 +185,13 @@ impl Results {
 
     /// Returns the next step after a line that is no message.
     fn help_for_line(&self) -> Option<String> {
-        let breach = self.breaches.first().or(self.failure.as_ref())?;
-        match breach.kind {
+        let violation = self.breaches.first().or(self.failure.as_ref())?;
+        match violation.kind {
             FailureKind::Protocol(ProtocolErrorKind::NotJson { has_two_messages: true, .. }) => {
                 Some(SHARED_STDOUT.to_owned())
             }
             // Such a line can be meant as a message, and the finding says what is wrong with it.
-            _ if breach.line.as_ref().is_none_or(|line| line.starts_with('{')) => {
+            _ if violation.line.as_ref().is_none_or(|line| line.starts_with('{')) => {
                 Some(usual_causes(NOT_A_MESSAGE))
             }
             _ => catalog::next_step(NOT_A_MESSAGE, self.workload),
@@ -216,8 +216,8 @@ impl Results {
         if self.swapped.is_some() {
             return "swapped";
         }
-        if let Some(breach) = self.breach_behind_timeout() {
-            return failure_name(&breach.kind);
+        if let Some(violation) = self.violation_behind_timeout() {
+            return failure_name(&violation.kind);
         }
         match kind {
             _ if *verdict != kind.verdict() && world.waits().real_time.is_some() => "real-time",
@@ -228,7 +228,7 @@ impl Results {
     }
 
     /// Returns the line that broke the protocol, if it can be the missing response that has ended the test.
-    pub(super) fn breach_behind_timeout(&self) -> Option<&Failure> {
+    pub(super) fn violation_behind_timeout(&self) -> Option<&Failure> {
         let is_timeout = matches!(self.failure.as_ref()?.kind, FailureKind::Timeout(_));
         self.breaches.first().filter(|_| is_timeout && self.swapped.is_none())
     }

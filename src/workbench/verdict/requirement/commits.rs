@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use super::breach::Breach;
+use super::violation::Violation;
 use super::{Observed, REQUESTS_MIN};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
@@ -26,14 +26,14 @@ struct Listed<'a> {
     assign: &'a Invocation,
 }
 
-pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
+pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let history = test.history;
     let commits = commits(history);
     let listed = listed(history);
 
     let all_commits = || commits.values().flatten();
     if all_commits().count() >= REQUESTS_MIN && !all_commits().any(|commit| commit.is_acknowledged) {
-        return Some(Breach::new(
+        return Some(Violation::new(
             "commits are not stored: no commit_offsets succeeded",
             &[all_commits()
                 .map(|commit| commit.poll)
@@ -44,7 +44,7 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
     let failed: Vec<_> =
         history.iter().filter(|assign| assign.operation.f == "assign" && assign.answer().is_none()).collect();
     if listed.is_empty() && failed.len() >= REQUESTS_MIN {
-        return Some(Breach::new(
+        return Some(Violation::new(
             "commits are not listed: no list_committed_offsets succeeded",
             &failed[..1],
             history,
@@ -60,7 +60,7 @@ fn ignored(
     listed: &[Listed<'_>],
     commits: &Commits<'_>,
     Observed { history, names, .. }: Observed<'_>,
-) -> Option<Breach> {
+) -> Option<Violation> {
     let after_commit = |listed| Some((listed, last_commit(listed, commits)?));
     let checked: Vec<_> = listed.iter().filter_map(after_commit).collect();
     if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
@@ -77,7 +77,7 @@ fn ignored(
         names.place(assign.answered()),
         offset.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}")),
     );
-    Some(Breach::new(sentence, &[commit.poll, assign], history))
+    Some(Violation::new(sentence, &[commit.poll, assign], history))
 }
 
 /// Returns the last commit of a key that the node of a list acknowledged before the list, unless its offset is 0.
@@ -94,7 +94,7 @@ fn invented(
     listed: &Listed<'_>,
     commits: &Commits<'_>,
     Observed { history, names, .. }: Observed<'_>,
-) -> Option<Breach> {
+) -> Option<Violation> {
     let Listed { key, offset, assign } = listed;
     let begun = commits
         .get(key.as_str())?
@@ -107,7 +107,7 @@ fn invented(
         "an offset is listed without a commit: {} listed offset {offset} of key {key}, whose highest commit was {highest}",
         names.place(assign.answered()),
     );
-    Some(Breach::new(sentence, &[assign], history))
+    Some(Violation::new(sentence, &[assign], history))
 }
 
 fn commits(history: &[Invocation]) -> Commits<'_> {

@@ -3,13 +3,13 @@
 //! A test has Maelstrom's verdicts, which some nodes get without solving the exercise. A requirement fails these nodes. It
 //! tolerates stale responses, because the exercises allow them. So it needs many cases, and a short test meets it.
 
-mod breach;
 mod commits;
 #[cfg(test)]
 mod tests;
+mod violation;
 mod writes;
 
-use self::breach::Breach;
+use self::violation::Violation;
 use crate::time::Instant;
 use crate::workbench::checker::Interval;
 use crate::workbench::checker::requirement::{Requirement, Requirements};
@@ -33,11 +33,11 @@ struct Observed<'a> {
 
 impl Observed<'_> {
     /// Returns the first requirement that the test fails, and why.
-    fn unmet(self, requirements: Requirements) -> Option<(Requirement, Breach)> {
+    fn unmet(self, requirements: Requirements) -> Option<(Requirement, Violation)> {
         requirements.iter().find_map(|requirement| Some((requirement, self.judge(requirement)?)))
     }
 
-    fn judge(self, requirement: Requirement) -> Option<Breach> {
+    fn judge(self, requirement: Requirement) -> Option<Violation> {
         match requirement {
             Requirement::StoresWrites => writes::not_stored(self),
             Requirement::ReplicatesWrites => writes::not_replicated(self),
@@ -49,7 +49,7 @@ impl Observed<'_> {
 /// Returns the first requirement of its settings that a test fails, and why.
 ///
 /// `is_isolated` is whether the nodes sent each other no message. Then no fault has hindered one.
-pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(Requirement, Breach)> {
+pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(Requirement, Violation)> {
     let faults = intervals(if is_isolated { &[] } else { world.faults() });
     Observed { history: world.history(), names, faults: &faults, is_drawn: true }
         .unmet(world.settings().search.requirements)
@@ -60,7 +60,7 @@ pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(
 pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
     let faults = intervals(world.faults());
     let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
-    test.unmet(requirements).map(|(_, breach)| breach.sentence)
+    test.unmet(requirements).map(|(_, violation)| violation.sentence)
 }
 
 fn intervals(faults: &[Window]) -> Vec<Interval> {

@@ -44,7 +44,7 @@ fn judge_with_faults(
         .collect();
     Observed { history: &history, names: &Names::default(), faults, is_drawn: true }
         .judge(requirement)
-        .map(|breach| breach.sentence)
+        .map(|violation| violation.sentence)
         .unwrap_or_default()
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::breach::Breach;
+use super::violation::Violation;
 use super::{Observed, REQUESTS_MIN};
 use crate::time::Duration;
 use crate::workbench::checker::Interval;
@@ -34,7 +34,7 @@ struct FinalRead<'a> {
     last: &'a Write<'a>,
 }
 
-pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
+pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
     let all_writes = || writes.values().flatten();
     let writes_min = if test.is_drawn { REQUESTS_MIN } else { 1 };
@@ -42,7 +42,7 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
         let first = all_writes()
             .map(|write| write.transaction)
             .min_by_key(|first| (first.interval.invoked, first.process))?;
-        return Some(Breach::new(
+        return Some(Violation::new(
             "writes are not stored: no transaction with a write succeeded",
             &[first],
             test.history,
@@ -62,10 +62,10 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Breach> {
         reads.len(),
         missed[0].describe(test),
     );
-    Some(missed[0].breach(sentence, test))
+    Some(missed[0].violation(sentence, test))
 }
 
-pub(super) fn not_replicated(test: Observed<'_>) -> Option<Breach> {
+pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
     if test.history.iter().any(|transaction| reads_from_another_node(transaction, &writes)) {
         return None;
@@ -81,7 +81,7 @@ pub(super) fn not_replicated(test: Observed<'_>) -> Option<Breach> {
             "writes are not replicated: no read returned a write of another node; {}",
             reads[0].describe(test)
         );
-        reads[0].breach(sentence, test)
+        reads[0].violation(sentence, test)
     })
 }
 
@@ -149,8 +149,8 @@ impl FinalRead<'_> {
         shown.is_none_or(|write| write.is_before(self.last.transaction))
     }
 
-    fn breach(&self, sentence: String, test: Observed<'_>) -> Breach {
-        Breach::new(sentence, &[self.last.transaction, self.transaction], test.history)
+    fn violation(&self, sentence: String, test: Observed<'_>) -> Violation {
+        Violation::new(sentence, &[self.last.transaction, self.transaction], test.history)
     }
 
     fn describe(&self, Observed { names, .. }: Observed<'_>) -> String {
