@@ -1,10 +1,10 @@
 //! `messenger test`: runs a workload against a cluster and reports the verdict.
 
 mod in_order;
+mod pending;
 mod progress;
 mod runner;
 mod seeds;
-mod trial;
 
 use std::io;
 use std::path::PathBuf;

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use std::{fs, io, mem, thread};
 
 use super::in_order::run_in_order;
+use super::pending::{Judged, PendingTest};
 use super::progress::Progress;
 use super::seeds;
-use super::trial::{Judged, Trial};
 use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::last;
@@ -138,12 +138,12 @@ impl<'a> Runner<'a> {
         } else {
             (job, plan, None)
         };
-        let trial = Trial { started, ..self.trials(job, subject)(plan)? };
-        self.store.announce(&trial.folder);
-        self.introduce(&trial)?;
-        let progress = || Progress::new(trial.plan.settings.time_limit, trial.number(), job.count);
-        let judged = trial.run(progress, &AtomicBool::new(false))?;
-        self.finish(trial, judged, replay.as_ref())
+        let test = PendingTest { started, ..self.test_creator(job, subject)(plan)? };
+        self.store.announce(&test.folder);
+        self.introduce(&test)?;
+        let progress = || Progress::new(test.plan.settings.time_limit, test.number(), job.count);
+        let judged = test.run(progress, &AtomicBool::new(false))?;
+        self.finish(test, judged, replay.as_ref())
     }
 
     /// Runs the tests after the first one. The output and the reports are those of one test at a time.
@@ -155,28 +155,28 @@ impl<'a> Runner<'a> {
         jobs: usize,
     ) -> io::Result<u8> {
         // The name of a report is its millisecond, and the names have to sort as the seeds do.
-        let trials =
-            plans.inspect(|_| thread::sleep(Duration::from_millis(1))).map(self.trials(job, subject));
+        let tests =
+            plans.inspect(|_| thread::sleep(Duration::from_millis(1))).map(self.test_creator(job, subject));
         let (store, mut progress) = (self.store, Progress::new(job.plan.settings.time_limit, 2, job.count));
-        let trials = trials.inspect(|trial| trial.iter().for_each(|trial| store.announce(&trial.folder)));
+        let tests = tests.inspect(|test| test.iter().for_each(|test| store.announce(&test.folder)));
         let (mut status, mut last) = (Ok(0), None);
 
         progress.with_lines(|progress| {
             run_in_order(
                 jobs,
-                trials,
-                |trial, is_needless| trial.map(|trial| (trial.run(Progress::hidden, is_needless), trial)),
+                tests,
+                |test, is_needless| test.map(|test| (test.run(Progress::hidden, is_needless), test)),
                 |ran| {
-                    status = ran.and_then(|(judged, trial)| {
-                        last = Some(trial.folder.clone());
-                        progress.end_test(trial.number(), job.count, || {
-                            self.introduce(&trial)?;
-                            self.finish(trial, judged?, None)
+                    status = ran.and_then(|(judged, test)| {
+                        last = Some(test.folder.clone());
+                        progress.end_test(test.number(), job.count, || {
+                            self.introduce(&test)?;
+                            self.finish(test, judged?, None)
                         })
                     });
                     matches!(status, Ok(0))
                 },
-                |ran| drop(ran.and_then(|(_, trial)| fs::remove_dir_all(trial.folder))),
+                |ran| drop(ran.and_then(|(_, test)| fs::remove_dir_all(test.folder))),
             );
         });
         if let Some(folder) = last {
@@ -186,11 +186,11 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the function that creates the folder for a test of a job.
-    fn trials<'j>(
+    fn test_creator<'j>(
         &self,
         job: &'j Job<'j>,
         subject: &'j Subject<'j>,
-    ) -> impl Fn(Plan) -> io::Result<Trial<'j>> + use<'a, 'j> {
+    ) -> impl Fn(Plan) -> io::Result<PendingTest<'j>> + use<'a, 'j> {
         let Self { args, line, store, .. } = *self;
         move |plan| {
             let command = args
@@ -198,25 +198,25 @@ impl<'a> Runner<'a> {
                 .clone()
                 .unwrap_or_else(|| line.typed_command("test", &job.flags(plan.settings.seed)));
             let folder = store.create_report(plan.workload)?;
-            Ok(Trial { job, subject, plan, folder, command, started: Instant::now() })
+            Ok(PendingTest { job, subject, plan, folder, command, started: Instant::now() })
         }
     }
 
-    fn introduce(&self, trial: &Trial<'_>) -> io::Result<()> {
+    fn introduce(&self, test: &PendingTest<'_>) -> io::Result<()> {
         if self.is_quiet() {
             return Ok(());
         }
-        self.show(&self.heading(trial.job, trial.plan.settings.seed, 1))
+        self.show(&self.heading(test.job, test.plan.settings.seed, 1))
     }
 
     /// Writes and prints a test, and returns its exit status.
-    fn finish(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> io::Result<u8> {
-        let (job, seed, took) = (trial.job, trial.plan.settings.seed, judged.took);
-        for hint in trial.subject.take_speed_hints() {
+    fn finish(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> io::Result<u8> {
+        let (job, seed, took) = (test.job, test.plan.settings.seed, judged.took);
+        for hint in test.subject.take_speed_hints() {
             print_note(&hint);
         }
         self.so_far.has_reached_machine |= judged.world.waits().reaches_machine;
-        let ended = self.write_report(trial, judged, replay);
+        let ended = self.write_report(test, judged, replay);
         self.cases.push(self.case(job, &ended, took));
 
         let gaps = &ended.outcome.gaps;
@@ -238,9 +238,9 @@ impl<'a> Runner<'a> {
         self.conclude(job, ended)
     }
 
-    fn write_report(&mut self, trial: Trial<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
-        let (number, seed) = (trial.number(), trial.plan.settings.seed);
-        let Trial { job, plan, folder, command, .. } = trial;
+    fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
+        let (number, seed) = (test.number(), test.plan.settings.seed);
+        let PendingTest { job, plan, folder, command, .. } = test;
         let Judged { world, mut results, mut ending, recorded, .. } = judged;
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid

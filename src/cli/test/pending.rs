@@ -22,7 +22,7 @@ use crate::workbench::{program, report};
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A test with the folder of its report.
-pub(super) struct Trial<'a> {
+pub(super) struct PendingTest<'a> {
     pub(super) job: &'a Job<'a>,
     pub(super) subject: &'a Subject<'a>,
     pub(super) plan: Plan,
@@ -42,7 +42,7 @@ pub(super) struct Judged {
     pub(super) took: Duration,
 }
 
-impl Trial<'_> {
+impl PendingTest<'_> {
     /// The number of the test in its job, from 1.
     pub(super) fn number(&self) -> u64 {
         self.plan.settings.seed.wrapping_sub(self.job.plan.settings.seed).min(self.job.count - 1) + 1
