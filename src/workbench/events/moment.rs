@@ -16,7 +16,7 @@ use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
 use crate::workbench::verdict::Results;
-use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::first_error::FirstError;
 use crate::workbench::verdict::spread::ValuePath;
 use crate::workbench::world::World;
 
@@ -61,10 +61,10 @@ impl Moment {
         if let Some(path) = &results.excess.path {
             return Self::of_path(path, world);
         }
-        let focus = Focus::of(world, results)?.at_end_of_anomaly(world, results);
-        let error = match focus.operation {
+        let first_error = FirstError::of(world, results)?.at_end_of_anomaly(world, results);
+        let error = match first_error.operation {
             Some(index) => Place::end_of(index, world)?,
-            None => Place::new(focus.node, focus.at),
+            None => Place::new(first_error.node, first_error.at),
         };
         let mut moment = Self {
             place: error,
@@ -76,7 +76,7 @@ impl Moment {
             difference: results.difference.map(|(node, at)| Place::new(Some(node), at)),
         };
 
-        if let Some(wrong) = focus.operation {
+        if let Some(wrong) = first_error.operation {
             moment.add_evidence(wrong, world, results);
             let operation = &world.history()[wrong];
             if operation.is_final_operation() && operation.answer().is_some() {

@@ -8,7 +8,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, thousands};
 use crate::workbench::trace::svg::highlighted_diagram;
-use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::first_error::FirstError;
 use crate::workbench::workload::Picture;
 
 /// Maximum number of drawn messages.
@@ -74,7 +74,7 @@ fn draw_messages(report: &Report<'_>) -> Option<Picture> {
 /// Returns the index of the wrong operation's first request in the journal.
 fn wrong_request(report: &Report<'_>) -> Option<usize> {
     let world = report.world;
-    let operation = Focus::of(world, report.results)?.operation?;
+    let operation = FirstError::of(world, report.results)?.operation?;
     if let Some(request) = report.results.call_index(world).messages_of(operation).next() {
         return Some(request);
     }

@@ -13,7 +13,7 @@ mod evidence;
 mod explain;
 mod faults;
 mod file;
-pub(crate) mod focus;
+pub(crate) mod first_error;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
 pub(crate) mod gap;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]

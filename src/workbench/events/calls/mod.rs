@@ -13,7 +13,7 @@ use self::steps::{Messages, Step};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
 use crate::workbench::history::Invocation;
-use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::first_error::FirstError;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
@@ -102,7 +102,7 @@ fn wrong_operations(world: &World, results: &Results) -> Vec<usize> {
 
 /// Returns the first wrong operation, and those that it contradicts.
 fn operations_of_anomaly(world: &World, results: &Results) -> Option<Vec<usize>> {
-    let wrong = Focus::of(world, results)?.at_end_of_anomaly(world, results).operation?;
+    let wrong = FirstError::of(world, results)?.at_end_of_anomaly(world, results).operation?;
     let questions = results.finding.questions(world.history());
     let pairs = questions.iter().map(|question| match *question {
         Question::Missed(ref missed) => vec![missed.write, missed.read],

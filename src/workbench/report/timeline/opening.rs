@@ -7,7 +7,7 @@ use crate::workbench::events::calls::Calls;
 use crate::workbench::events::moment::Moment;
 use crate::workbench::report::finished::Report;
 use crate::workbench::text::format::printable;
-use crate::workbench::verdict::focus::Focus;
+use crate::workbench::verdict::first_error::FirstError;
 use crate::workbench::verdict::spread::ValuePath;
 
 /// Maximum numbers of operations and of messages with a label, apart from the selection.
@@ -24,9 +24,9 @@ pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Opt
     if let Some(path) = &results.excess.path {
         return Some(of_path(path));
     }
-    let focus = Focus::of(world, results)?;
+    let first_error = FirstError::of(world, results)?;
     let (mut operations, mut messages) = match results.why.first() {
-        _ if focus.operation.is_none() => (Vec::new(), Vec::new()),
+        _ if first_error.operation.is_none() => (Vec::new(), Vec::new()),
         Some(why) => (why.operations.clone(), why.messages.clone()),
         None => (results.offending(world.history()), Vec::new()),
     };
@@ -36,7 +36,8 @@ pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Opt
     let moment = Moment::of(world, results)?;
     let place = moment.place;
     let is_damage = place.time_us < moment.noticed_us;
-    let noticed = focus.operation.map(|index| world.history()[index].interval.invoked).filter(|_| is_damage);
+    let noticed =
+        first_error.operation.map(|index| world.history()[index].interval.invoked).filter(|_| is_damage);
 
     let of_operation = |calls: &Calls| {
         json!({
@@ -47,8 +48,8 @@ pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Opt
         })
     };
 
-    let mut times = vec![focus.at];
-    let indices = operations.iter().chain(&focus.operation).chain(&place.operation);
+    let mut times = vec![first_error.at];
+    let indices = operations.iter().chain(&first_error.operation).chain(&place.operation);
     for invocation in indices.filter_map(|&index| world.history().get(index)) {
         if !(is_damage && invocation.is_final) {
             times.extend([invocation.interval.invoked, invocation.interval.completed]);
@@ -64,14 +65,14 @@ pub(super) fn opening(report: &Report<'_>, calls: &[Calls], end: Instant) -> Opt
     let from = *times.iter().min()?;
     let to = end.min(*times.iter().max()?).max(from);
     let margin = margin(to - from);
-    let is_of_checker = focus.operation.is_some()
-        && results.finding.offending(world.history()).first() == focus.operation.as_ref();
+    let is_of_checker = first_error.operation.is_some()
+        && results.finding.offending(world.history()).first() == first_error.operation.as_ref();
     let reason =
         is_of_checker.then(|| results.finding.explain_without_maelstrom().into_iter().next()).flatten();
     Some(json!({
-        "operation": focus.operation,
+        "operation": first_error.operation,
         "reason": reason.as_deref().map(printable),
-        "node": focus.node.map(|node| format!("n{node}")),
+        "node": first_error.node.map(|node| format!("n{node}")),
         "moment": {
             "operation": place.operation,
             "message": place.message,

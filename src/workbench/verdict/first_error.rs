@@ -6,7 +6,7 @@ use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::world::World;
 
 /// The first error of a test that is not valid.
-pub(crate) struct Focus {
+pub(crate) struct FirstError {
     /// The wrong operation, as an index into the history. A crash, a protocol error or an exception has none.
     pub operation: Option<usize>,
     /// The node that failed, or that got the wrong operation.
@@ -14,7 +14,7 @@ pub(crate) struct Focus {
     pub at: Instant,
 }
 
-impl Focus {
+impl FirstError {
     pub(crate) fn of(world: &World, results: &Results) -> Option<Self> {
         if results.verdict == Verdict::Valid {
             return None;
