@@ -10,27 +10,27 @@ use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::relay::connection::PathState;
 use crate::workbench::relay::streams::{Delay, Streams, Taken, Wire};
-use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
+use crate::workbench::relay::{Control, Datagram, Flow, Segment, SocketMessage};
 
 const fn link(flow: Flow) -> [Address; 2] {
     [Address::Node(flow.from.node), Address::Node(flow.to.node)]
 }
 
 impl<E> Cluster<E> {
-    pub(crate) fn send_parcel(&mut self, parcel: Parcel) {
-        let [sender, receiver] = parcel.endpoints().map(|endpoint| endpoint.node);
-        let id = self.journal.sent(self.now, Address::Node(sender), Address::Node(receiver), &parcel.body());
-        match parcel {
-            Parcel::Segment(flow, segment) => {
+    pub(crate) fn send_socket_message(&mut self, message: SocketMessage) {
+        let [sender, receiver] = message.endpoints().map(|endpoint| endpoint.node);
+        let id = self.journal.sent(self.now, Address::Node(sender), Address::Node(receiver), &message.body());
+        match message {
+            SocketMessage::Segment(flow, segment) => {
                 self.with_streams(|streams, cluster| streams.send(cluster.now, flow, id, segment, cluster));
             }
-            Parcel::Control(flow, control) => match self.transmit(flow) {
+            SocketMessage::Control(flow, control) => match self.transmit(flow) {
                 Some(latency) => {
                     self.agenda.insert(self.now + latency, Event::Control(Box::new((id, flow, control))));
                 }
                 None => self.drop_on_link(id, Dropped::Loss, Address::Node(sender), Address::Node(receiver)),
             },
-            Parcel::Datagram(datagram) => self.send_datagram(id, &datagram),
+            SocketMessage::Datagram(datagram) => self.send_datagram(id, &datagram),
         }
 
         let limit = self.packets.bytes_max();
@@ -62,7 +62,7 @@ impl<E> Cluster<E> {
             return;
         }
         for flow in self.sockets.streams.deliver(self.now, node, take) {
-            self.send_parcel(Parcel::Segment(flow.reversed(), Segment::Reset));
+            self.send_socket_message(SocketMessage::Segment(flow.reversed(), Segment::Reset));
         }
     }
 

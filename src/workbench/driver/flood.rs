@@ -128,7 +128,7 @@ impl Flood {
     }
 
     /// Counts a segment or a datagram of this type.
-    pub(super) fn count_parcel(&mut self, node: usize, kind: &str) {
+    pub(super) fn count_socket_message(&mut self, node: usize, kind: &str) {
         self.count_with(node, || Some(kind.to_owned()));
     }
 

@@ -4,7 +4,7 @@ use super::flood::Flood;
 use crate::time::Instant;
 use crate::workbench::relay::connection::Expiry;
 use crate::workbench::relay::streams::Taken;
-use crate::workbench::relay::{Control, Parcel, Segment};
+use crate::workbench::relay::{Control, Segment, SocketMessage};
 use crate::workbench::tracer::Tracer;
 use crate::workbench::world::World;
 
@@ -22,18 +22,18 @@ pub(super) fn relay(tracer: &mut Tracer, world: &mut World, flood: &mut Flood, n
 
     let mut has_moved = false;
     let network = world.network();
-    for parcel in sockets.collect(node, |flow| network.room(flow)) {
+    for message in sockets.collect(node, |flow| network.room(flow)) {
         has_moved = true;
-        flood.count_parcel(node, parcel.kind());
-        if let Parcel::Segment(flow, Segment::Reset) = parcel {
+        flood.count_socket_message(node, message.kind());
+        if let SocketMessage::Segment(flow, Segment::Reset) = message {
             network.abandon_flow(flow);
         }
-        network.send_parcel(parcel);
+        network.send_socket_message(message);
     }
     for (flow, control) in network.take_controls(node) {
         has_moved = true;
         if let Some(response) = sockets.deliver_control(flow, control) {
-            network.send_parcel(response);
+            network.send_socket_message(response);
         }
     }
     network.deliver_segments(node, |flow, segment| {
@@ -64,14 +64,16 @@ pub(super) fn expire_timers(tracer: &mut Tracer, world: &mut World, now: Instant
     let network = world.network();
     for (flow, expiry) in tracer.sockets.handle_timeout(now, |flow, has_peer| network.path(flow, has_peer)) {
         match expiry {
-            Expiry::Retransmit => network.send_parcel(Parcel::Control(flow, Control::Request)),
-            Expiry::ProvokeReset => network.send_parcel(Parcel::Segment(flow.reversed(), Segment::Reset)),
+            Expiry::Retransmit => network.send_socket_message(SocketMessage::Control(flow, Control::Request)),
+            Expiry::ProvokeReset => {
+                network.send_socket_message(SocketMessage::Segment(flow.reversed(), Segment::Reset));
+            }
             Expiry::TimeOut | Expiry::Abort => {
                 let note = format!("connection {} to n{} timed out", flow.connection, flow.to.node);
                 network.journal.events.note(now, Some(flow.from.node), &note);
                 network.abandon_flow(flow);
                 if expiry == Expiry::Abort {
-                    network.send_parcel(Parcel::Control(flow, Control::Abort));
+                    network.send_socket_message(SocketMessage::Control(flow, Control::Abort));
                 }
                 tracer.wake(flow.from.node);
             }

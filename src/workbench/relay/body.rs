@@ -1,12 +1,12 @@
 //! The bodies with which segments and datagrams stand in the journal.
 
-use super::{Control, Datagram, Parcel, Segment};
+use super::{Control, Datagram, Segment, SocketMessage};
 use crate::json::write::WriteJson as _;
 
 /// Maximum bytes of a chunk or datagram that its body shows.
 const SHOWN_MAX: usize = 120;
 
-impl Parcel {
+impl SocketMessage {
     /// The `type` of the body.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
@@ -85,7 +85,7 @@ mod tests {
     fn a_body_is_json_with_the_size_and_a_printable_beginning() {
         let [from, to] = endpoints();
         let bytes = [b"\"a\\\r\n\x00\xff\x1b".as_slice(), &[b'x'; SHOWN_MAX]].concat();
-        let body = Parcel::Segment(Flow { connection: 3, from, to }, Segment::Data(bytes)).body();
+        let body = SocketMessage::Segment(Flow { connection: 3, from, to }, Segment::Data(bytes)).body();
 
         let text = format!("\"a\\\r\n...{}…", "x".repeat(SHOWN_MAX - 8));
         let expected = json!({
@@ -98,13 +98,15 @@ mod tests {
     fn each_body_is_recognized() {
         let [from, to] = endpoints();
         let segments = [Segment::Open, Segment::Data(vec![1]), Segment::Close, Segment::Reset];
-        let segments = segments.map(|segment| Parcel::Segment(Flow { connection: 0, from, to }, segment));
+        let segments =
+            segments.map(|segment| SocketMessage::Segment(Flow { connection: 0, from, to }, segment));
         let controls = [Control::Request, Control::Acceptance, Control::Refusal, Control::Abort];
-        let controls = controls.map(|control| Parcel::Control(Flow { connection: 0, from, to }, control));
-        let datagram = Parcel::Datagram(Datagram { from, to, bytes: Vec::new() });
-        for parcel in segments.into_iter().chain(controls).chain([datagram]) {
-            serde_json::from_str::<Value>(&parcel.body()).unwrap();
-            assert!(is_socket_body(&parcel.body()), "{parcel:?}");
+        let controls =
+            controls.map(|control| SocketMessage::Control(Flow { connection: 0, from, to }, control));
+        let datagram = SocketMessage::Datagram(Datagram { from, to, bytes: Vec::new() });
+        for message in segments.into_iter().chain(controls).chain([datagram]) {
+            serde_json::from_str::<Value>(&message.body()).unwrap();
+            assert!(is_socket_body(&message.body()), "{message:?}");
         }
         assert!(!is_socket_body(r#"{"type":"tcp","text":"tcp:data"}"#));
     }

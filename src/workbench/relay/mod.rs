@@ -123,13 +123,13 @@ impl Datagram {
 
 /// What a node has sent to another node.
 #[derive(Debug)]
-pub(crate) enum Parcel {
+pub(crate) enum SocketMessage {
     Segment(Flow, Segment),
     Control(Flow, Control),
     Datagram(Datagram),
 }
 
-impl Parcel {
+impl SocketMessage {
     /// The sender and the receiver.
     pub(crate) const fn endpoints(&self) -> [Endpoint; 2] {
         match *self {

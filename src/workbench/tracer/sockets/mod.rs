@@ -66,7 +66,7 @@ use crate::workbench::relay::addresses::{Protocol, Route};
 use crate::workbench::relay::connection::{Connection, Expiry, PathState, Requests};
 use crate::workbench::relay::hosts::Hosts;
 use crate::workbench::relay::streams::Taken;
-use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
+use crate::workbench::relay::{Control, Datagram, Flow, Segment, SocketMessage};
 
 /// Maximum memory for the datagrams of one turn.
 const OUTBOX_MAX: usize = 256 << 20;
@@ -85,7 +85,7 @@ pub(super) struct Shared {
     local: Local,
     pub(super) post: Post,
     /// The SYNs and datagrams of the running node.
-    outbox: Vec<Parcel>,
+    outbox: Vec<SocketMessage>,
     /// Memory of these datagrams.
     outbox_bytes: usize,
     /// The nodes whose ends may have bytes.
@@ -132,7 +132,7 @@ impl Sockets {
     }
 
     /// Takes what a node has sent to other nodes. `room` returns how many bytes a flow can take.
-    pub(crate) fn collect(&self, node: usize, mut room: impl FnMut(Flow) -> usize) -> Vec<Parcel> {
+    pub(crate) fn collect(&self, node: usize, mut room: impl FnMut(Flow) -> usize) -> Vec<SocketMessage> {
         let Shared { ends, outbox, outbox_bytes, unread, .. } = &mut *self.lock();
         if !unread.remove(&node) {
             return Vec::new();
@@ -140,15 +140,15 @@ impl Sockets {
 
         let _guard = SPAWNS.exclude();
         *outbox_bytes = 0;
-        let mut parcels = mem::take(outbox);
+        let mut messages = mem::take(outbox);
         for flow in ends.ready(node, Reach::OtherNode) {
             let (segments, outcome) = ends.read(flow, &mut room);
-            parcels.extend(segments.into_iter().map(|segment| Parcel::Segment(flow, segment)));
+            messages.extend(segments.into_iter().map(|segment| SocketMessage::Segment(flow, segment)));
             if outcome == Outcome::HasMore {
                 unread.insert(node);
             }
         }
-        parcels
+        messages
     }
 
     /// Passes a segment to the socket of its receiver.
@@ -168,7 +168,7 @@ impl Sockets {
     }
 
     /// Passes a control segment to the host of its receiver. Returns the response.
-    pub(crate) fn deliver_control(&self, flow: Flow, control: Control) -> Option<Parcel> {
+    pub(crate) fn deliver_control(&self, flow: Flow, control: Control) -> Option<SocketMessage> {
         let _guard = SPAWNS.exclude();
         let Shared { table, ends, requests, .. } = &mut *self.lock();
         let own = flow.reversed();
@@ -176,12 +176,14 @@ impl Sockets {
             Control::Request => {
                 let listener =
                     table.listener(flow.to).inspect(|&inode| requests.insert(ends.now, flow, inode));
-                return Some(Parcel::Control(
+                return Some(SocketMessage::Control(
                     own,
                     listener.map_or(Control::Refusal, |_| Control::Acceptance),
                 ));
             }
-            Control::Acceptance => return ends.establish(own).then_some(Parcel::Segment(own, Segment::Open)),
+            Control::Acceptance => {
+                return ends.establish(own).then_some(SocketMessage::Segment(own, Segment::Open));
+            }
             Control::Refusal => ends.update(own, Connection::handle_refusal),
             Control::Abort => ends.update(own, Connection::handle_reset),
         }
@@ -282,7 +284,7 @@ impl Shared {
     /// Begins the handshake of a client that has its end. Within a node, the handshake ends at once, at `listener`.
     pub(super) fn begin(&mut self, flow: Flow, listener: Option<u64>) {
         if flow.to.node != flow.from.node {
-            return self.outbox.push(Parcel::Control(flow, Control::Request));
+            return self.outbox.push(SocketMessage::Control(flow, Control::Request));
         }
         let _guard = SPAWNS.exclude();
         let Some(listener) = listener else { return self.ends.update(flow, Connection::handle_refusal) };
@@ -309,7 +311,7 @@ impl Shared {
                 "it sent more than {OUTBOX_MAX} bytes of datagrams without a wait, the maximum"
             )));
         }
-        self.outbox.push(Parcel::Datagram(datagram));
+        self.outbox.push(SocketMessage::Datagram(datagram));
         Ok(())
     }
 

@@ -8,15 +8,15 @@ use crate::workbench::relay::body::{is_socket_body, socket_type};
 use crate::workbench::verdict::calls::body::field;
 
 /// Maximum messages of an add that are examined. Each one takes a pass over the journal.
-const PARCELS_MAX: usize = 16;
+const MESSAGES_MAX: usize = 16;
 
 /// Returns the first message to `node` during an add, if faults stopped all of them.
 pub(super) fn first_stopped<'a>(evidence: &Evidence<'a>, add: &Call<'_>, node: Address) -> Option<&'a Entry> {
     let during = evidence.between_servers(add.request.sent, add.response?.sent);
     let sent = during.filter(|entry| (entry.src, entry.dest) == (add.request.dest, node));
-    let sent: Vec<_> = sent.take(PARCELS_MAX + 1).collect();
+    let sent: Vec<_> = sent.take(MESSAGES_MAX + 1).collect();
     let is_stopped = |entry: &&Entry| is_socket_body(&entry.body) && is_stopped(evidence, entry);
-    sent.first().copied().filter(|_| sent.len() <= PARCELS_MAX && sent.iter().all(is_stopped))
+    sent.first().copied().filter(|_| sent.len() <= MESSAGES_MAX && sent.iter().all(is_stopped))
 }
 
 /// Whether a fault dropped a message for good, or delayed it until its connection was of no use.
