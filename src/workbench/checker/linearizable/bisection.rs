@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::operation::{Action, RegisterOperation};
-use super::register::Misfit;
+use super::register::WrongOperation;
 use super::witness;
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
@@ -11,11 +11,11 @@ use crate::workbench::checker::{Completion, Interval};
 /// Returns the first operation without an order. The values must be unique, and [`witness::find`] must have found no order.
 ///
 /// Returns `None` if listing the possible values would order more than `steps` operations.
-pub(super) fn first_misfit(
+pub(super) fn first_wrong_operation(
     operations: &[&RegisterOperation],
     initial: Option<i64>,
     steps: u64,
-) -> Option<Misfit> {
+) -> Option<WrongOperation> {
     let mut all = operations.to_vec();
     all.retain(|operation| operation.completion != Completion::Fail);
     all.sort_by_key(|operation| (operation.completion != Completion::Ok, operation.completed()));
@@ -45,7 +45,7 @@ pub(super) fn first_misfit(
         earlier.pop();
         is_possible
     });
-    Some(Misfit { operation, order, values })
+    Some(WrongOperation { operation, order, values })
 }
 
 /// Returns the history at the time `end`, in which only the first `count` operations have a response.

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use self::operation::value_text;
 pub use self::operation::{Action, RegisterOperation};
-use self::register::{Misfit, SearchEnd};
+use self::register::{SearchEnd, WrongOperation};
 use self::search::Search;
 use super::{Completion, Findings, Verdict, unchecked};
 use crate::workbench::history::Names;
@@ -141,7 +141,7 @@ pub(crate) fn check_from(
     for (&key, operations) in &keys {
         match check_key(operations, initial, steps) {
             SearchEnd::Linearizable => {}
-            SearchEnd::Stuck(Misfit { operation, order, values }) => anomalies.push(Anomaly {
+            SearchEnd::Stuck(WrongOperation { operation, order, values }) => anomalies.push(Anomaly {
                 operation,
                 order,
                 values: values.into_iter().collect(),
@@ -183,7 +183,7 @@ fn check_key(operations: &[&RegisterOperation], initial: Option<i64>, steps: u64
 
     match Search::new(operations, initial, steps).run() {
         SearchEnd::LimitReached if witness::has_unique_values(operations, initial) => {
-            bisection::first_misfit(operations, initial, steps)
+            bisection::first_wrong_operation(operations, initial, steps)
                 .map_or(SearchEnd::LimitReached, SearchEnd::Stuck)
         }
         end => end,

@@ -67,9 +67,9 @@ fn find_in_key(
     }
 
     let search = |count| Search::with_refusals(operations, &refusals[..count], initial, steps).run();
-    let mut misfit = match search(refusals.len()) {
+    let mut wrong = match search(refusals.len()) {
         SearchEnd::Linearizable => return Ok(None),
-        SearchEnd::Stuck(misfit) => misfit,
+        SearchEnd::Stuck(wrong) => wrong,
         SearchEnd::LimitReached => return Err(UncheckedKey(refusals[0].key)),
     };
 
@@ -78,14 +78,14 @@ fn find_in_key(
     while fitting + 1 < stuck {
         let middle = usize::midpoint(fitting, stuck);
         match search(middle) {
-            SearchEnd::Stuck(earlier) => (stuck, misfit) = (middle, earlier),
+            SearchEnd::Stuck(earlier) => (stuck, wrong) = (middle, earlier),
             SearchEnd::Linearizable | SearchEnd::LimitReached => fitting = middle,
         }
     }
 
     let refusal = *refusals[stuck - 1];
-    let evidence = if misfit.operation.completion == Completion::Ok {
-        Some(misfit.operation)
+    let evidence = if wrong.operation.completion == Completion::Ok {
+        Some(wrong.operation)
     } else {
         let earlier =
             showing.filter(|other| other.value_after() == refusal.needs() && precedes(other, &refusal));

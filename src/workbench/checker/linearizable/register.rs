@@ -16,12 +16,12 @@ const ACTIONS_PER_STEP: usize = 8;
 /// The result of a search.
 pub(super) enum SearchEnd {
     Linearizable,
-    Stuck(Misfit),
+    Stuck(WrongOperation),
     LimitReached,
 }
 
 /// An operation that no order includes, although the operations before it have an order.
-pub(super) struct Misfit {
+pub(super) struct WrongOperation {
     pub(super) operation: RegisterOperation,
     /// An order of the earlier operations.
     pub(super) order: Vec<RegisterOperation>,
@@ -136,7 +136,7 @@ impl<'a> Search<Register<'a>> {
             Some(true) => SearchEnd::Linearizable,
             Some(false) => {
                 let DeadEnd { first, order, values, .. } = self.model.furthest;
-                SearchEnd::Stuck(Misfit { operation: *self.successful[first], order, values })
+                SearchEnd::Stuck(WrongOperation { operation: *self.successful[first], order, values })
             }
             None => SearchEnd::LimitReached,
         }

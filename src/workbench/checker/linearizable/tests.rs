@@ -421,10 +421,10 @@ proptest! {
     }
 
     #[test]
-    fn bisection_and_search_find_the_same_misfit(history in with_unique_values(16)) {
+    fn bisection_and_search_find_the_same_wrong_operation(history in with_unique_values(16)) {
         let operations = Vec::from_iter(&history);
         let SearchEnd::Stuck(searched) = Search::new(&operations, None, STEPS).run() else { return Ok(()) };
-        let bisected = bisection::first_misfit(&operations, None, STEPS).unwrap();
+        let bisected = bisection::first_wrong_operation(&operations, None, STEPS).unwrap();
         prop_assert!(bisected.order.iter().all(|operation| history.contains(operation)));
         prop_assert_eq!((bisected.operation, bisected.values), (searched.operation, searched.values));
     }

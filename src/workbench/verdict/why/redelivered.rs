@@ -58,7 +58,7 @@ pub(super) fn of_register(world: &World, index: &CallIndex, wrong: usize, names:
         return None;
     }
     let history = world.history();
-    let misfit = history.get(wrong)?;
+    let wrong_operation = history.get(wrong)?;
     let copies = redeliveries(world, index);
     let mut effects: Vec<_> = copies.iter().filter_map(|copy| Some((copy, copy.effect(history)?))).collect();
     effects.sort_by_key(|(_, effect)| effect.interval.invoked);
@@ -66,25 +66,27 @@ pub(super) fn of_register(world: &World, index: &CallIndex, wrong: usize, names:
     let (suspects, earlier): (Vec<&Redelivery<'_>>, Vec<&Invocation>) = effects
         .iter()
         .filter(|(_, effect)| {
-            has_same_key(effect, misfit) && effect.interval.invoked <= misfit.interval.completed
+            has_same_key(effect, wrong_operation)
+                && effect.interval.invoked <= wrong_operation.interval.completed
         })
         .map(|(copy, effect)| (*copy, effect))
         .unzip();
-    let cause = suspects[last_needed(world, misfit, &earlier)?];
+    let cause = suspects[last_needed(world, wrong_operation, &earlier)?];
 
     let all = in_order(history.iter().chain(effects.iter().map(|(_, effect)| effect)));
-    let is_explained = cause.can_affect(world, misfit)
+    let is_explained = cause.can_affect(world, wrong_operation)
         && world.workload().check(&all, world.settings()).verdict() == Verdict::Valid;
     let proof = "the history is linearizable if each delivery counts as an operation";
     is_explained.then(|| cause.explain(world, names, wrong, proof))
 }
 
-/// Returns the index of the last effect with which `misfit` fits, and without which it does not.
+/// Returns the index of the last effect with which `wrong_operation` fits, and without which it does not.
 ///
 /// A `cas` can depend on an earlier copy, so each effect is tried with those before it.
-fn last_needed(world: &World, misfit: &Invocation, effects: &[&Invocation]) -> Option<usize> {
-    let fits =
-        |count: usize| if count == 0 { Some(false) } else { fits_with(world, misfit, &effects[..count]) };
+fn last_needed(world: &World, wrong_operation: &Invocation, effects: &[&Invocation]) -> Option<usize> {
+    let fits = |count: usize| {
+        if count == 0 { Some(false) } else { fits_with(world, wrong_operation, &effects[..count]) }
+    };
     let mut fits_with_it = fits(effects.len())?;
     for index in (0..effects.len()).rev().take(SUSPECTS_MAX) {
         let fits_without_it = fits(index)?;
@@ -96,13 +98,14 @@ fn last_needed(world: &World, misfit: &Invocation, effects: &[&Invocation]) -> O
     None
 }
 
-/// Whether further operations make the key of `misfit` linearizable up to its response; `None` at the limit of the check.
-fn fits_with(world: &World, misfit: &Invocation, further: &[&Invocation]) -> Option<bool> {
-    let recorded = world.history().iter().filter(|other| has_same_key(other, misfit));
+/// Whether further operations make the key of `wrong_operation` linearizable up to its response; `None` at the limit of the check.
+fn fits_with(world: &World, wrong_operation: &Invocation, further: &[&Invocation]) -> Option<bool> {
+    let recorded = world.history().iter().filter(|other| has_same_key(other, wrong_operation));
     let of_key = in_order(recorded.chain(further.iter().copied()));
     let finding = world.workload().check(&of_key, world.settings());
     let is_later = |index: usize| {
-        of_key[index] != *misfit && of_key[index].interval.completed >= misfit.interval.completed
+        of_key[index] != *wrong_operation
+            && of_key[index].interval.completed >= wrong_operation.interval.completed
     };
     (finding.verdict() != Verdict::Unknown)
         .then(|| finding.first_witnesses(&of_key).into_iter().all(is_later))
