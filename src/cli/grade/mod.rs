@@ -26,8 +26,8 @@ use self::suite::Checked;
 use self::task::Grader;
 use super::interrupt::{catch_signals, check_signal, on_first_signal};
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::flag_warnings;
 use crate::cli::job::own_node::OwnNode;
-use crate::cli::job::slips;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{
@@ -60,8 +60,8 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
-    line.warn(slips::ignored_values(&line.flags, &line.typed))?;
-    line.warn(slips::flag_after_hyphens(&["--strict"], &line.typed))?;
+    line.warn(flag_warnings::ignored_values(&line.flags, &line.typed))?;
+    line.warn(flag_warnings::flag_after_hyphens(&["--strict"], &line.typed))?;
     note_unearned_points(args, line, &submissions, &tasks)?;
 
     let stop = Arc::new(Stop::default());
@@ -130,8 +130,8 @@ fn note_unearned_points(
         for gap in checked.gaps().iter().filter(|gap| **gap != Gap::MissingSeeds) {
             print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
         }
-        for slip in checked.slips() {
-            line.note_slip(&format!("task {}: {slip}", checked.task.name))?;
+        for warning in checked.flag_warnings() {
+            line.note_warning(&format!("task {}: {warning}", checked.task.name))?;
         }
     }
     Ok(())

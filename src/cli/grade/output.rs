@@ -190,7 +190,7 @@ pub(super) fn junit_cases(
     let mut cases = Vec::new();
     for row in &table.rows {
         for (graded, checked) in row.tasks.iter().zip(tasks) {
-            let notes = [&warnings, checked.slips()].concat();
+            let notes = [&warnings, checked.flag_warnings()].concat();
             cases.push(Case {
                 name: case_name(args, &row.name, checked, &graded.program),
                 took: graded.took,

@@ -29,8 +29,8 @@ impl Checked<'_> {
         gaps
     }
 
-    pub(super) fn slips(&self) -> &[String] {
-        self.test.as_ref().map_or(&[], |test| &test.slips)
+    pub(super) fn flag_warnings(&self) -> &[String] {
+        self.test.as_ref().map_or(&[], |test| &test.flag_warnings)
     }
 }
 

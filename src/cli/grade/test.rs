@@ -11,7 +11,7 @@ use crate::cli::job::flags::{Flags, POSITIONAL};
 use crate::cli::job::task::{self, SUITE};
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
-use crate::cli::job::{plan_folder, plans, slips};
+use crate::cli::job::{flag_warnings, plan_folder, plans};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
@@ -35,7 +35,7 @@ pub(super) struct Test {
     /// The gaps that the settings and the seeds show.
     pub(super) gaps: Gaps,
     /// The probable mistakes in the flags of the task.
-    pub(super) slips: Vec<String>,
+    pub(super) flag_warnings: Vec<String>,
     /// Maximum real time for one seed.
     pub(super) timeout: Duration,
 }
@@ -43,7 +43,7 @@ pub(super) struct Test {
 impl Test {
     /// Checks the options, the limits and the requirements of a task.
     pub(super) fn new(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Self> {
-        let (mut own, slips) = flags_and_slips(task, line)?;
+        let (mut own, warnings) = flags_and_warnings(task, line)?;
         let skipped = select_plan(&mut own);
         if own.has("--task") || own.has("--rules") {
             return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
@@ -101,7 +101,7 @@ impl Test {
             whole_count: default,
             has_seeds_of_plan,
             gaps,
-            slips,
+            flag_warnings: warnings,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }
@@ -119,14 +119,14 @@ impl Test {
 }
 
 /// Returns the flags of a task's test, and the probable mistakes in them.
-fn flags_and_slips(task: &Task, line: &CommandLine<'_>) -> io::Result<(Flags, Vec<String>)> {
+fn flags_and_warnings(task: &Task, line: &CommandLine<'_>) -> io::Result<(Flags, Vec<String>)> {
     let words: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
     let (TestArgs { job, .. }, flags) = line.parse(&words)?;
-    slips::check_second_plan(&flags)?;
-    slips::check_workload_of_plan(&flags)?;
-    let slips = slips::find(&job, &flags, &words);
+    flag_warnings::check_second_plan(&flags)?;
+    flag_warnings::check_workload_of_plan(&flags)?;
+    let warnings = flag_warnings::find(&job, &flags, &words);
 
-    Ok((flags, slips))
+    Ok((flags, warnings))
 }
 
 /// Selects one plan of a folder, because a task has one test. Returns the gap if the folder has further plans.

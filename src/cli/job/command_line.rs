@@ -108,20 +108,20 @@ impl<'a> CommandLine<'a> {
     }
 
     /// Prints probable mistakes in the flags, and keeps them for the file of `--junit`.
-    pub(in crate::cli) fn warn(&self, slips: impl IntoIterator<Item = String>) -> io::Result<()> {
-        for slip in slips {
-            self.note_slip(&slip)?;
-            self.warnings.lock().expect("no thread panicked").push(slip);
+    pub(in crate::cli) fn warn(&self, warnings: impl IntoIterator<Item = String>) -> io::Result<()> {
+        for warning in warnings {
+            self.note_warning(&warning)?;
+            self.warnings.lock().expect("no thread panicked").push(warning);
         }
         Ok(())
     }
 
     /// Prints a probable mistake in the flags. With `--strict`, returns it as an error.
-    pub(in crate::cli) fn note_slip(&self, slip: &str) -> io::Result<()> {
+    pub(in crate::cli) fn note_warning(&self, warning: &str) -> io::Result<()> {
         if self.flags.has("--strict") {
-            return Err(invalid(format!("--strict refuses a probable mistake: {slip}")));
+            return Err(invalid(format!("--strict refuses a probable mistake: {warning}")));
         }
-        print_note(&slip);
+        print_note(&warning);
         Ok(())
     }
 

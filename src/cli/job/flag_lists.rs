@@ -7,7 +7,7 @@ use clap::{Arg, Command, CommandFactory as _};
 use self::List::{Key, KeyOfGrade, NoKey, NotOfNodes, OfTask, OneRun, OneShard, OneValue};
 use super::flags::name_of;
 use super::project::keys;
-use super::{search, slips, test};
+use super::{flag_warnings, search, test};
 use crate::cli::Cli;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -23,8 +23,8 @@ enum List {
 }
 
 const LISTS_OF_NAMES: [(List, &[&str]); 5] = [
-    (OneValue, &slips::OF_ONE_VALUE),
-    (NotOfNodes, &slips::NOT_OF_NODES),
+    (OneValue, &flag_warnings::OF_ONE_VALUE),
+    (NotOfNodes, &flag_warnings::NOT_OF_NODES),
     (OneRun, &test::OF_ONE_RUN),
     (OneShard, &search::OF_ONE_SHARD),
     (OfTask, &search::OF_TASK),

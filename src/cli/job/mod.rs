@@ -4,6 +4,7 @@ pub(super) mod command_line;
 pub(super) mod faults;
 #[cfg(test)]
 mod flag_lists;
+pub(super) mod flag_warnings;
 pub(super) mod flags;
 pub(super) mod further_tests;
 pub(super) mod last;
@@ -20,7 +21,6 @@ pub(super) mod search;
 pub(super) mod search_args;
 pub(super) mod selection;
 mod short_help;
-pub(super) mod slips;
 pub(super) mod task;
 pub(super) mod test;
 pub(super) mod test_args;

@@ -288,7 +288,7 @@ static SETTINGS: LazyLock<Command> =
 /// Returns the options that conflict with `--plan`, because a plan contains their values.
 pub(super) fn options_in_plan() -> Vec<Id> {
     let ids = SETTINGS.get_arguments().map(|arg| arg.get_id().clone());
-    // The plan of a workload program needs `-w`. `slips::check` refuses any other value.
+    // The plan of a workload program needs `-w`. `flag_warnings::check` refuses any other value.
     ids.filter(|id| id != "workload" && !PROGRAM_OPTIONS.contains(&id.as_str()))
         .chain(NodesArgs::IDS.map(Id::from))
         .collect()

@@ -12,7 +12,7 @@ use super::options::{Concurrency, NO_PROJECT};
 use super::program::Program;
 use super::recorded::RecordedTest;
 use super::search_args::ExploreArgs;
-use super::{last, plan_folder, recorded, slips, task};
+use super::{flag_warnings, last, plan_folder, recorded, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
@@ -77,7 +77,7 @@ pub(in crate::cli) struct Search {
 
 impl Search {
     pub(in crate::cli) fn resolve(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<Self> {
-        slips::check(&args.job, line)?;
+        flag_warnings::check(&args.job, line)?;
         if args.last {
             let (report, earlier) = last::invalid_report(&args.output.store.path, line)?;
             let flags = line.flags.without(&["--last"]).with("--plan", report).with("--seeds", "1");
@@ -87,7 +87,7 @@ impl Search {
         if let Some(plan) = &args.job.plan {
             plan_folder::note_skipped("--plan", plan, &plan_folder::unused_beside(plan), line);
         } else if let Some(folder) = &args.regressions {
-            slips::check_regressions(folder, line)?;
+            flag_warnings::check_regressions(folder, line)?;
         }
         Self::with_task(args, &line.flags, line)
     }

@@ -7,7 +7,7 @@ use super::command_line::CommandLine;
 use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
-use super::{last, plan_folder, recorded, slips, task};
+use super::{flag_warnings, last, plan_folder, recorded, task};
 use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::environment::network::Distribution;
@@ -26,7 +26,7 @@ pub(in crate::cli) enum Jobs<'a> {
 impl<'a> Jobs<'a> {
     /// Resolves a command line. All its mistakes are found before a test runs.
     pub(in crate::cli) fn resolve(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<Self> {
-        slips::check(&args.job, line)?;
+        flag_warnings::check(&args.job, line)?;
         if args.last {
             return last::resolve(args, line).map(|(heading, job)| Self::Last(heading, Box::new(job)));
         }
@@ -39,7 +39,7 @@ impl<'a> Jobs<'a> {
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
             if spread != Distribution::Constant && !has_latency {
-                line.note_slip("--latency-dist has no effect without --latency")?;
+                line.note_warning("--latency-dist has no effect without --latency")?;
             }
             job.check().map(|()| job)
         };

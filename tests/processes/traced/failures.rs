@@ -453,7 +453,7 @@ fn a_grade_notes_a_submission_whose_program_is_only_on_the_path() {
 }
 
 #[test]
-fn a_slip_in_the_flags_has_a_note_in_each_command_and_in_junit() {
+fn a_mistake_in_the_flags_has_a_note_in_each_command_and_in_junit() {
     let Some(root) = with_node("slips") else { return };
     fs::write(root.join("names"), "n1,n2\n").unwrap();
     for (flags, slip) in [

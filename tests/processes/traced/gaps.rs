@@ -267,7 +267,7 @@ fn strict_is_a_key_and_hides_no_failure() {
 }
 
 #[test]
-fn strict_refuses_a_slip_before_any_test() {
+fn strict_refuses_a_mistake_before_any_test() {
     let root = &numbered_folder();
     write_suite(root, "test = '-w echo --nodes 3'");
     for command in [
@@ -284,7 +284,7 @@ fn strict_refuses_a_slip_before_any_test() {
 }
 
 #[test]
-fn a_workload_key_that_loses_against_the_task_is_a_slip() {
+fn a_workload_key_that_loses_against_the_task_is_a_mistake() {
     let Some(root) = &prepare() else { return };
     let keys = "bin = './node.py'\nsim = true\ntask = '1'\ntest-timeout = 600\npatience = 60\n";
     write(root, "messenger.toml", format!("{keys}workload = 'lin-kv'"));

@@ -56,7 +56,7 @@ pub(super) const NOT_OF_NODES: [&str; 10] = [
     "--strict",
 ];
 
-/// Refuses an argument for the nodes that is meant as something else, and prints notes for the other slips.
+/// Refuses an argument for the nodes that is meant as something else, and prints notes for other probable mistakes.
 pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
     check_second_plan(&line.flags)?;
     check_workload_of_plan(&line.flags)?;
@@ -89,14 +89,14 @@ pub(in crate::cli) fn check_workload_of_plan(flags: &Flags) -> io::Result<()> {
 
 /// Describes the probable mistakes in the flags of a test. `args` and `flags` result from the `typed` words.
 pub(in crate::cli) fn find(args: &JobArgs, flags: &Flags, typed: &[OsString]) -> Vec<String> {
-    let slips = [
+    let warnings = [
         single_node(args),
         unused_names(flags),
         unused_models(args, flags, typed),
         stray_words(args),
         flag_after_hyphens(&NOT_OF_NODES, typed),
     ];
-    slips.into_iter().flatten().chain(ignored_values(flags, typed)).collect()
+    warnings.into_iter().flatten().chain(ignored_values(flags, typed)).collect()
 }
 
 /// Describes each value that a later use of its flag has replaced.
@@ -104,16 +104,16 @@ pub(in crate::cli) fn ignored_values(flags: &Flags, typed: &[OsString]) -> Vec<S
     let typed: Vec<_> =
         typed.iter().map(|word| short_workload(word).unwrap_or_else(|| word.clone())).collect();
 
-    let mut slips = Vec::new();
+    let mut warnings = Vec::new();
     for name in OF_ONE_VALUE.into_iter().filter(|name| flags.only(&[name]).iter().count() == 1) {
         let mut values = values_of(name, &typed);
         let Some(last) = values.pop() else { continue };
         for ignored in values.iter().filter(|value| **value != last) {
             let [ignored, last] = [ignored, &last].map(|value| quoted(value));
-            slips.push(format!("{name} {ignored} is ignored: only the last value applies, {last}"));
+            warnings.push(format!("{name} {ignored} is ignored: only the last value applies, {last}"));
         }
     }
-    slips
+    warnings
 }
 
 /// Returns `-w` for `--workload`, and `-w=echo` for `--workload=echo` and `-wecho`.
