@@ -19,7 +19,7 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::deck::Behaviour;
+use crate::workbench::explore::rotation::Behaviour;
 use crate::workbench::explore::search::{
     DataFolder, NOTHING_DRAWN, Runner, Seeds, default_faults, nodes_in_faults, observe,
 };

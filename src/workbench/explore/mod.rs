@@ -3,7 +3,7 @@
 //! The seed also determines the settings that the user did not fix. So the tests include unusual combinations, such
 //! as a single node with a high latency and pauses. [`shrink`](self::shrink) reduces a test that failed.
 
-pub(crate) mod deck;
+pub(crate) mod rotation;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod search;
 #[doc(hidden)]

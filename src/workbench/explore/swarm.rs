@@ -2,7 +2,7 @@
 
 use fastrand::Rng;
 
-use super::deck::Behaviour;
+use super::rotation::Behaviour;
 use crate::time::Duration;
 use crate::workbench::environment::draw::one_of;
 use crate::workbench::environment::fault::Fault;

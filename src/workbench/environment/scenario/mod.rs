@@ -183,10 +183,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deck_has_clock_jumps_alone_or_else_another_stale_leader() {
+    fn a_rotation_has_clock_jumps_alone_or_else_another_stale_leader() {
         let count = |kinds: &[Fault], scenario| {
-            let deck = [&STALE_LEADER, &STALE_LEADER, &CLOCK_JUMPS];
-            deck.iter().filter(|card| card.limited_to(kinds) == scenario).count()
+            let rotation = [&STALE_LEADER, &STALE_LEADER, &CLOCK_JUMPS];
+            rotation.iter().filter(|other| other.limited_to(kinds) == scenario).count()
         };
         let counts = |kinds| [&CLOCK_JUMPS, &STALE_LEADER].map(|scenario| count(kinds, scenario));
         assert_eq!(counts(&[Fault::Pause, Fault::Clock]), [1, 2]);

@@ -8,7 +8,7 @@ use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
-use crate::workbench::explore::deck::{Behaviour, Peers};
+use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::Results;
 use crate::workbench::workload::is_program;

@@ -5,7 +5,7 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, TimeScale};
-use crate::workbench::explore::deck::Behaviour;
+use crate::workbench::explore::rotation::Behaviour;
 use crate::workbench::explore::{Drawn, Swarm};
 use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::{Plan, PlannedOperation};

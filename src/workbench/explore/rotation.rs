@@ -38,14 +38,14 @@ impl Behaviour {
             let peers = if seed.count_ones().is_multiple_of(2) { Peers::WithLeader } else { Peers::Equal };
             return Self { peers, ..self }.scenario(seed / 2, must_agree);
         }
-        let deck = deal(&self.counts(must_agree));
-        let size = deck.len() as u64;
-        // Each round begins one card later. Otherwise one of a few shards could get all slow scenarios.
-        let card = (seed % size + seed / size) % size;
-        deck[usize::try_from(card).expect("a deck is small")]
+        let rotation = spread(&self.counts(must_agree));
+        let size = rotation.len() as u64;
+        // Each round begins one position later. Otherwise one of a few shards could get all slow scenarios.
+        let position = (seed % size + seed / size) % size;
+        rotation[usize::try_from(position).expect("a rotation is small")]
     }
 
-    /// Returns the scenarios of a deck, each with its number of seeds.
+    /// Returns the scenarios of a rotation, each with its number of seeds.
     fn counts(self, must_agree: bool) -> Vec<(&'static Scenario, u8)> {
         let mut counts = match (self.peers, must_agree) {
             // A service can hold a lease.
@@ -99,14 +99,14 @@ impl Behaviour {
     }
 }
 
-/// Spreads the cards of each scenario evenly over the deck. The deck begins with one card of each, for short searches.
-fn deal(counts: &[(&'static Scenario, u8)]) -> Vec<&'static Scenario> {
-    let mut cards = Vec::new();
+/// Spreads the seeds of each scenario evenly over the rotation. The rotation begins with one seed of each, for short searches.
+fn spread(counts: &[(&'static Scenario, u8)]) -> Vec<&'static Scenario> {
+    let mut positions = Vec::new();
     for &(scenario, count) in counts {
-        cards.extend((0..count).map(|card| (f64::from(card) / f64::from(count), scenario)));
+        positions.extend((0..count).map(|position| (f64::from(position) / f64::from(count), scenario)));
     }
-    cards.sort_by(|(one, _), (other, _)| one.total_cmp(other));
-    cards.into_iter().map(|(_, scenario)| scenario).collect()
+    positions.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+    positions.into_iter().map(|(_, scenario)| scenario).collect()
 }
 
 #[cfg(test)]
@@ -114,17 +114,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deck_begins_with_each_scenario_and_spreads_the_rest() {
+    fn a_rotation_begins_with_each_scenario_and_spreads_the_rest() {
         assert_eq!(
-            deal(&[(&MIXED, 3), (&LOSSES, 1), (&HANDOVER, 2), (&RESTARTS, 3)]),
+            spread(&[(&MIXED, 3), (&LOSSES, 1), (&HANDOVER, 2), (&RESTARTS, 3)]),
             [&MIXED, &LOSSES, &HANDOVER, &RESTARTS, &MIXED, &RESTARTS, &HANDOVER, &MIXED, &RESTARTS]
         );
     }
 
     #[test]
-    fn a_round_and_a_shard_both_get_the_whole_deck() {
+    fn a_round_and_a_shard_both_get_the_whole_rotation() {
         let counts = Behaviour::UNKNOWN.counts(true);
-        let size = deal(&counts).len();
+        let size = spread(&counts).len();
         for (first, step) in [(0, 1), (7 * size, 1), (3, size)] {
             let seeds = (first..).step_by(step).take(size);
             let dealt = seeds.map(|seed| Behaviour::UNKNOWN.scenario(seed as u64, true));
