@@ -12,6 +12,7 @@ use super::plan_folder::is_plan;
 use super::plans::plan_file;
 use super::program::INTERPRETERS;
 use super::project::REGRESSIONS;
+use super::roles::Role;
 use super::task::{self, TASK_FLAGS};
 use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
@@ -26,34 +27,6 @@ const SSH_OPTIONS: [&str; 7] = [
     "--strict-host-key-checking",
     "--leave-db-running",
     "--logging-json",
-];
-
-/// Flags of which only the last value applies, unless a subcommand collects them.
-pub(super) const OF_ONE_VALUE: [&str; 10] = [
-    "-w",
-    "--plan",
-    "--task",
-    "--nemesis",
-    "--consistency-models",
-    "--nodes",
-    "--node-count",
-    "--regressions",
-    "--bin",
-    "--submissions",
-];
-
-/// Flags that select or change tests, and that a node is unlikely to have.
-pub(super) const NOT_OF_NODES: [&str; 10] = [
-    "--task",
-    "--plan",
-    "--last",
-    "--nemesis",
-    "--fault",
-    "--consistency-models",
-    "--node-count",
-    "--time-limit",
-    "--test-count",
-    "--strict",
 ];
 
 /// Refuses an argument for the nodes that is meant as something else, and prints notes for other probable mistakes.
@@ -94,7 +67,7 @@ pub(in crate::cli) fn find(args: &JobArgs, flags: &Flags, typed: &[OsString]) ->
         unused_names(flags),
         unused_models(args, flags, typed),
         stray_words(args),
-        flag_after_hyphens(&NOT_OF_NODES, typed),
+        flag_after_hyphens(&Role::NotOfNodes.names(), typed),
     ];
     warnings.into_iter().flatten().chain(ignored_values(flags, typed)).collect()
 }
@@ -105,7 +78,7 @@ pub(in crate::cli) fn ignored_values(flags: &Flags, typed: &[OsString]) -> Vec<S
         typed.iter().map(|word| short_workload(word).unwrap_or_else(|| word.clone())).collect();
 
     let mut warnings = Vec::new();
-    for name in OF_ONE_VALUE.into_iter().filter(|name| flags.only(&[name]).iter().count() == 1) {
+    for name in Role::OneValue.names().into_iter().filter(|name| flags.only(&[name]).iter().count() == 1) {
         let mut values = values_of(name, &typed);
         let Some(last) = values.pop() else { continue };
         for ignored in values.iter().filter(|value| **value != last) {

@@ -2,8 +2,6 @@
 
 pub(super) mod command_line;
 pub(super) mod faults;
-#[cfg(test)]
-mod flag_lists;
 pub(super) mod flag_warnings;
 pub(super) mod flags;
 pub(super) mod further_tests;
@@ -17,6 +15,7 @@ pub(super) mod program;
 pub(super) mod project;
 pub(super) mod recorded;
 pub(super) mod result_files;
+mod roles;
 pub(super) mod search;
 pub(super) mod search_args;
 pub(super) mod selection;

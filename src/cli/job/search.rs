@@ -8,9 +8,10 @@ use super::faults::check_driver;
 use super::flags::Flags;
 use super::further_tests::{command_for, gap_of_task};
 use super::nodes::check_fault_nodes;
-use super::options::{Concurrency, NO_PROJECT};
+use super::options::Concurrency;
 use super::program::Program;
 use super::recorded::RecordedTest;
+use super::roles::Role;
 use super::search_args::ExploreArgs;
 use super::{flag_warnings, last, plan_folder, recorded, task};
 use crate::cli::print::terminal::{invalid, print_note};
@@ -30,34 +31,6 @@ use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::properties;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::world::plan::Plan;
-
-/// The flags of a task that a search keeps. Seeds draw the others.
-pub(super) const OF_TASK: [&str; 6] =
-    ["-w", "--consistency-models", "--latency", "--availability", "--nemesis", "--node-count"];
-
-/// Flags that do not change the test of any seed, and so can differ between shards.
-pub(super) const OF_ONE_SHARD: [&str; 20] = [
-    "--shard",
-    "--summary",
-    "--store",
-    "--store-limit",
-    "--regressions",
-    "--junit",
-    "--jobs",
-    "--seeds",
-    "--for",
-    "--shrink",
-    "--keep-going",
-    "--strict",
-    "--json",
-    "--verbose",
-    "--junit-stable-names",
-    "--open",
-    "--log-stderr",
-    "--log-net-send",
-    "--log-net-recv",
-    NO_PROJECT,
-];
 
 /// The time limit of tests in real time, which are too slow for longer ones.
 const REAL_TIME_LIMIT: Duration = Duration::from_secs(5);
@@ -97,7 +70,7 @@ impl Search {
             return Ok(Self { args, task: None, changes: Flags::default(), last: None });
         };
 
-        let rules = task::flags(&task, line)?.only(&OF_TASK);
+        let rules = task::flags(&task, line)?.only(&Role::OfTask.names());
         let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
         let job_of = |flags: &Flags| line.parse::<ExploreArgs>(flags.words()).ok().map(|(args, _)| args.job);
         let changes = task::changes_to(&rules, flags, job_of);
@@ -125,7 +98,7 @@ impl Search {
 
     /// Returns the flags that decide the tests. Of a program it has only the name, because its folder depends on the machine.
     pub(in crate::cli) fn common_flags(line: &CommandLine<'_>) -> String {
-        let mut flags = line.flags.without(&OF_ONE_SHARD);
+        let mut flags = line.flags.without(&Role::OneShard.names());
         for path in flags.iter_mut().filter(|flag| flag.name == "--bin").flat_map(|flag| &mut flag.value) {
             *path = Path::new(path).file_name().unwrap_or(path).to_owned();
         }

@@ -10,6 +10,7 @@ use super::options::describes_test;
 use super::plans;
 use super::program::Program;
 use super::recorded::{RecordedTest, flags_of_test};
+use super::roles::Role;
 use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
@@ -22,21 +23,6 @@ use crate::workbench::verdict::{Observations, effects, purpose};
 use crate::workbench::workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
-
-/// The flags of `test` that only select its output, or further tests. A printed command has none of them.
-pub(super) const OF_ONE_RUN: [&str; 11] = [
-    "--test-count",
-    "--json",
-    "--json-diagnostic",
-    "--junit",
-    "--junit-stable-names",
-    "--open",
-    "--strict",
-    "--store-limit",
-    "--graded",
-    "--graded-gap",
-    "--gap-of-last",
-];
 
 /// Tests that differ only in their seeds.
 pub(in crate::cli) struct Job<'a> {
@@ -150,7 +136,7 @@ impl<'a> Job<'a> {
                 "test",
                 &self
                     .flags
-                    .without(&OF_ONE_RUN)
+                    .without(&Role::OneRun.names())
                     .without(&["--seed", "--sim", "--no-sim"])
                     .with_switch("--sim", true),
             )
@@ -211,7 +197,7 @@ impl<'a> Job<'a> {
 
     /// Returns the flags that resolve to the test of one seed.
     pub(in crate::cli) fn flags(&self, seed: u64) -> Flags {
-        let flags = self.flags.without(&OF_ONE_RUN);
+        let flags = self.flags.without(&Role::OneRun.names());
         let is_planned = flags.has("--plan") && !flags.has("--seed") && seed == self.plan.settings.seed;
         // After an edit of the node, only all seeds of the plan repeat its failure.
         if is_planned || self.has_seeds_of_plan() { flags } else { flags.with("--seed", seed.to_string()) }

@@ -7,8 +7,8 @@ use std::{io, slice};
 
 use toml::de::{DeTable, DeValue};
 
-use super::keys::WITHOUT_KEY;
 use crate::cli::input::{line_at, read_text};
+use crate::cli::job::roles::Role;
 use crate::cli::print::terminal::invalid;
 
 const MEBIBYTES_MAX: usize = 1;
@@ -66,7 +66,7 @@ pub(super) fn read(file: &Path, known: &[&str]) -> io::Result<Vec<Entry>> {
     for (written, value) in pairs {
         let line = line_at(&text, written.span().start);
         let key = written.get_ref().replace('_', "-");
-        if WITHOUT_KEY.contains(&&*key) {
+        if Role::NoKey.keys().contains(&&*key) {
             return Err(error_in(line, &format_args!("--{key} has no key: pass it on the command line")));
         }
         if !known.contains(&&*key) {

@@ -8,47 +8,26 @@ use clap::{Arg, Command};
 use crate::cli::job::flags::{Flags, POSITIONAL, name_of};
 use crate::cli::job::nodes::{NodesArgs, is_own_node, names_nodes};
 use crate::cli::job::options::{NO_PROJECT, options_in_plan};
+use crate::cli::job::roles::Role;
 
 /// The keys that select the program. Only `bin` is a flag.
 const PROGRAM: [&str; 3] = ["bin", "args", "build"];
-
-/// The flags that decide what one command does, so they have no default.
-pub(in crate::cli::job) const WITHOUT_KEY: [&str; 9] =
-    ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
-
-/// What `grade` uses apart from the program. The other settings belong to its tasks.
-const OF_GRADE: [&str; 15] = [
-    "sim",
-    "hosts",
-    "isolate",
-    "patience",
-    "test-timeout",
-    "json",
-    "verbose",
-    "csv",
-    "csv-excel",
-    "junit",
-    "junit-stable-names",
-    "open",
-    "strict",
-    "store",
-    "store-limit",
-];
 
 /// Returns all keys.
 pub(in crate::cli::job) fn all(program: &Command) -> Vec<&str> {
     let commands =
         program.get_subcommands().filter(|command| matches!(command.get_name(), "test" | "explore"));
     let flags = commands.flat_map(Command::get_arguments).filter(|arg| !arg.is_hide_set());
-    let flags = flags.filter_map(Arg::get_long).filter(|long| !WITHOUT_KEY.contains(long));
-    flags.chain(PROGRAM).chain(OF_GRADE).collect()
+    let without_key = Role::NoKey.keys();
+    let flags = flags.filter_map(Arg::get_long).filter(|long| !without_key.contains(long));
+    flags.chain(PROGRAM).chain(Role::KeyOfGrade.keys()).collect()
 }
 
 /// Whether a subcommand uses a key, if it has such a flag.
-pub(in crate::cli::job) fn is_used_by(subcommand: &str, key: &str) -> bool {
+pub(super) fn is_used_by(subcommand: &str, key: &str) -> bool {
     match subcommand {
         "test" | "explore" => true,
-        "grade" => PROGRAM.contains(&key) || OF_GRADE.contains(&key),
+        "grade" => PROGRAM.contains(&key) || Role::KeyOfGrade.keys().contains(&key),
         "bench" => PROGRAM.contains(&key) || key == "store",
         "logs" | "serve" | "clean" => key == "store",
         "merge" => key == "strict",
