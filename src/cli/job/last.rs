@@ -9,7 +9,7 @@ use super::further_tests::gap_of_task;
 use super::plans::read_plan;
 use super::recorded::{self, RecordedTest};
 use super::task::{self, TASK_FLAGS};
-use super::test::Job;
+use super::test::{Job, TestSeeds};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::Store;
@@ -77,7 +77,10 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         line.add_gap(Gap::NoRaceDetector);
     }
     if let Some(file) = earlier.outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
-        job.saved = Some(Box::new(Job::new(job.flags.with("--plan", file), line)?));
+        let of_file = Job::new(job.flags.with("--plan", file), line)?;
+        if let TestSeeds::OfPlan { saved } = &mut job.seeds {
+            *saved = Some(Box::new(of_file));
+        }
     }
 
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };

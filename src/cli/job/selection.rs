@@ -34,7 +34,7 @@ impl<'a> Jobs<'a> {
         let job = |flags: Flags| {
             let job = Job::new(flags, line)?;
             if let Some(plan) = job.flags.value("--plan") {
-                recorded::check(Some(Path::new(plan)), job.earlier.as_ref(), &job.program, line)?;
+                recorded::check(Some(Path::new(plan)), job.earlier(), &job.program, line)?;
             }
             let has_latency =
                 args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);

@@ -28,6 +28,8 @@ const DEFAULT_SEEDS: u64 = 3;
 /// A task, and how a job differs from it.
 pub(in crate::cli) struct Exercise {
     pub(in crate::cli) task: Task,
+    /// Whether it is a task of the course, and not of another suite.
+    pub(super) is_of_course: bool,
     /// The flags that make each test another one than the task's.
     pub(in crate::cli) changes: Flags,
     /// The flags that leave out tests of the task.
@@ -58,7 +60,7 @@ impl Exercise {
         let is_complete = plan.settings.seed == FIRST_SEED && count >= test_count(&task, flags.has("--sim"));
         let omissions = if is_complete { Flags::default() } else { flags.only(&["--seed", "--test-count"]) };
         let changes = changes(&task, flags, line)?;
-        Ok(Self { task, changes, omissions })
+        Ok(Self { task, is_of_course: flags.has("--task"), changes, omissions })
     }
 
     /// Returns why passed tests do not verify the task.

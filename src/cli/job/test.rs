@@ -29,17 +29,35 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) program: Program<'a>,
     /// The test of the first seed.
     pub(in crate::cli) plan: Plan,
-    /// The number of tests.
-    pub(in crate::cli) count: u64,
+    source: TestSource,
+    pub(in crate::cli) seeds: TestSeeds<'a>,
     pub(in crate::cli) task: Option<Exercise>,
-    /// The report whose plan the job repeats.
-    pub(in crate::cli) earlier: Option<RecordedTest>,
-    /// With `--last`: the saved plan, whose seeds run if the own seed of the reduced plan passes.
-    pub(in crate::cli) saved: Option<Box<Self>>,
+    /// Whether a grade runs this job, for one seed of a task.
+    is_graded: bool,
     /// See [`TestArgs::gap_of_last`]. A repetition keeps it.
     pub(in crate::cli) gap_of_last: Option<Gap>,
     /// The flags that resolve to this job.
     pub(super) flags: Flags,
+}
+
+/// Where the settings of a job come from. `--last` resolves to one of these.
+enum TestSource {
+    Flags,
+    /// A task of the course.
+    Exercise,
+    /// With the test that wrote the plan, if the plan is in a report.
+    Plan {
+        report: Option<Box<RecordedTest>>,
+    },
+}
+
+pub(in crate::cli) enum TestSeeds<'a> {
+    /// One test for each seed. `has_given_first` is whether a flag has chosen the first one.
+    Fixed { count: u64, has_given_first: bool },
+    /// One test that stands for all seeds that its plan needs.
+    ///
+    /// With `--last`, the seeds of the `saved` plan run if the own seed of the reduced plan passes.
+    OfPlan { saved: Option<Box<Job<'a>>> },
 }
 
 impl<'a> Job<'a> {
@@ -54,11 +72,18 @@ impl<'a> Job<'a> {
             }
         }
 
-        let earlier = flags.value("--plan").and_then(|plan| RecordedTest::read(Path::new(plan)));
-        let planned = if flags.has("--plan") {
-            line.parse::<TestArgs>(flags.without(&["--task"]).words())?.0.job.read_plan(line.own.workloads)?
-        } else {
-            None
+        let source = match flags.value("--plan") {
+            Some(plan) => TestSource::Plan { report: RecordedTest::read(Path::new(plan)).map(Box::new) },
+            None if flags.has("--task") => TestSource::Exercise,
+            None => TestSource::Flags,
+        };
+        let planned = match source {
+            TestSource::Plan { .. } => line
+                .parse::<TestArgs>(flags.without(&["--task"]).words())?
+                .0
+                .job
+                .read_plan(line.own.workloads)?,
+            TestSource::Flags | TestSource::Exercise => None,
         };
         // Without its task, the plan would pass although nothing has changed.
         let mut recorded = None;
@@ -73,17 +98,16 @@ impl<'a> Job<'a> {
             task.as_ref().map_or_else(|| Ok(flags.clone()), |task| task::expand(task, &flags, line))?;
         let (args, _) = line.parse::<TestArgs>(expanded.words())?;
         let mut plan = planned.map_or_else(|| args.plan(), Ok)?;
-        let is_exercise = flags.has("--task") && args.job.plan.is_none();
-        let seed = args.seed.or(is_exercise.then_some(FIRST_SEED));
-        match (seed, &args.job.plan) {
+        match (args.seed, &source) {
             (Some(seed), _) => plan.settings.set_seed(seed),
-            (None, None) => plan.settings.seed = fastrand::u64(..1 << 32),
-            (None, Some(_)) => {}
+            (None, TestSource::Exercise) => plan.settings.set_seed(FIRST_SEED),
+            (None, TestSource::Flags) => plan.settings.seed = fastrand::u64(..1 << 32),
+            (None, TestSource::Plan { .. }) => {}
         }
 
-        let has_seeds = flags.has("--seed") || flags.has("--test-count");
-        let count = match &task {
-            Some(task) if is_exercise && !has_seeds => task::test_count(task, args.job.sim),
+        let has_given_seeds = flags.has("--seed") || flags.has("--test-count");
+        let count = match (&source, &task) {
+            (TestSource::Exercise, Some(task)) if !has_given_seeds => task::test_count(task, args.job.sim),
             _ => args.test_count,
         };
         let mut task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
@@ -92,20 +116,42 @@ impl<'a> Job<'a> {
             exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
-        if let Some(Exercise { task, .. }) = task.as_ref().filter(|_| is_exercise) {
-            follow_maelstrom(&mut plan, task, &program);
+        if let (TestSource::Exercise, Some(exercise)) = (&source, &task) {
+            follow_maelstrom(&mut plan, &exercise.task, &program);
+            if program.driver() == Driver::Traced {
+                overlap_handlers(&mut plan, &program);
+            }
         }
-        if is_exercise && program.driver() == Driver::Traced {
-            overlap_handlers(&mut plan, &program);
-        }
+
+        let seeds = if plan.seed_counts.is_some() && program.is_virtual && !has_given_seeds {
+            TestSeeds::OfPlan { saved: None }
+        } else {
+            TestSeeds::Fixed { count, has_given_first: flags.has("--seed") }
+        };
         let gap_of_last = args.gap_of_last.clone().map(Gap::from);
-        Ok(Self { program, plan, count, task, earlier, saved: None, gap_of_last, flags })
+        Ok(Self { program, plan, source, seeds, task, is_graded: args.graded.is_some(), gap_of_last, flags })
+    }
+
+    /// The number of tests.
+    pub(in crate::cli) const fn count(&self) -> u64 {
+        match self.seeds {
+            TestSeeds::Fixed { count, .. } => count,
+            TestSeeds::OfPlan { .. } => 1,
+        }
+    }
+
+    /// The test whose plan the job repeats.
+    pub(in crate::cli) fn earlier(&self) -> Option<&RecordedTest> {
+        match &self.source {
+            TestSource::Plan { report } => report.as_deref(),
+            TestSource::Flags | TestSource::Exercise => None,
+        }
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
     pub(in crate::cli) fn check(&self) -> io::Result<()> {
-        let Self { program, plan, flags, .. } = self;
-        if program.is_virtual && plan.settings.rate.is_none() && !flags.has("--plan") {
+        let Self { program, plan, source, .. } = self;
+        if program.is_virtual && plan.settings.rate.is_none() && !matches!(source, TestSource::Plan { .. }) {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
         check_driver(&plan.settings, program.driver())?;
@@ -117,7 +163,7 @@ impl<'a> Job<'a> {
     pub(in crate::cli) fn gaps(&self, line: &CommandLine<'_>) -> Gaps {
         let mut gaps = line.gaps(&self.flags);
         // A grade runs each seed of a task by itself.
-        if !self.flags.has("--graded") {
+        if !self.is_graded {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
         gaps.extend(Gaps::of_plan(&self.plan, || self.program.has_race_detector()));
@@ -127,20 +173,14 @@ impl<'a> Job<'a> {
 
     /// Returns the gap of tests that are too few for the failure that they repeat.
     fn gap_of_seeds(&self, line: &CommandLine<'_>) -> Option<Gap> {
-        // The suite of a grade can choose the seeds of a plan.
-        if self.has_seeds_of_plan() || (self.flags.has("--graded") && self.flags.has("--seed")) {
-            return None;
+        match self.seeds {
+            TestSeeds::OfPlan { .. } => None,
+            // The suite of a grade can choose the seeds of a plan.
+            TestSeeds::Fixed { has_given_first: true, .. } if self.is_graded => None,
+            TestSeeds::Fixed { count, .. } => {
+                Gap::of_seeds(count, self.plan.needed_seeds(), || command_with_all_seeds(&self.flags, line))
+            }
         }
-        Gap::of_seeds(self.count, self.plan.needed_seeds(), || {
-            line.command(
-                "test",
-                &self
-                    .flags
-                    .without(&Role::OneRun.names())
-                    .without(&["--seed", "--sim", "--no-sim"])
-                    .with_switch("--sim", true),
-            )
-        })
     }
 
     /// Returns the gaps that the run of a passed test shows.
@@ -149,7 +189,7 @@ impl<'a> Job<'a> {
         gaps.extend(purpose::gap_of_run(world, &self.plan));
         gaps.extend(Gap::of_late_response(world));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
-        if self.flags.has("--graded") && !allows_idle_faults {
+        if self.is_graded && !allows_idle_faults {
             let is_from_search = self.plan.origin.is_from_search();
             gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
         }
@@ -168,39 +208,39 @@ impl<'a> Job<'a> {
 
     /// Whether these are tests of an exercise, without other settings.
     pub(in crate::cli) fn is_intended_task(&self) -> bool {
-        self.flags.has("--task") && self.task.as_ref().is_some_and(|exercise| exercise.changes.is_empty())
+        self.task.as_ref().is_some_and(|exercise| exercise.is_of_course && exercise.changes.is_empty())
     }
 
     /// Whether a test ends as soon as it has failed. Only those of a task do, and the checker of a user may need a whole history.
     pub(in crate::cli) fn can_end_early(&self) -> bool {
-        (self.task.is_some() || self.flags.has("--graded"))
+        (self.task.is_some() || self.is_graded)
             && self.plan.operations.is_none()
             && workload::by_name(self.plan.workload.name()).is_some()
     }
 
     /// Whether a search has chosen the settings, so that notes on them are of no use.
     pub(in crate::cli) fn has_drawn_settings(&self) -> bool {
-        self.plan.origin.is_from_search() || self.earlier.as_ref().is_some_and(RecordedTest::is_reduced)
+        self.plan.origin.is_from_search() || self.earlier().is_some_and(RecordedTest::is_reduced)
     }
 
     /// Returns the plan of each test.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
-        (0..self.count).map(|number| self.plan.with_later_seed(number))
-    }
-
-    /// Whether the test runs all seeds that its plan needs, because no flag chooses the seeds.
-    pub(in crate::cli) fn has_seeds_of_plan(&self) -> bool {
-        self.plan.seed_counts.is_some()
-            && self.program.is_virtual
-            && self.flags.only(&["--seed", "--test-count"]).is_empty()
+        (0..self.count()).map(|number| self.plan.with_later_seed(number))
     }
 
     /// Returns the flags that resolve to the test of one seed.
     pub(in crate::cli) fn flags(&self, seed: u64) -> Flags {
         let flags = self.flags.without(&Role::OneRun.names());
-        let is_planned = flags.has("--plan") && !flags.has("--seed") && seed == self.plan.settings.seed;
-        // After an edit of the node, only all seeds of the plan repeat its failure.
-        if is_planned || self.has_seeds_of_plan() { flags } else { flags.with("--seed", seed.to_string()) }
+        match (&self.seeds, &self.source) {
+            // After an edit of the node, only all seeds of the plan repeat its failure.
+            (TestSeeds::OfPlan { .. }, _) => flags,
+            (TestSeeds::Fixed { has_given_first: false, .. }, TestSource::Plan { .. })
+                if seed == self.plan.settings.seed =>
+            {
+                flags
+            }
+            _ => flags.with("--seed", seed.to_string()),
+        }
     }
 
     /// Returns the words that describe the test of a seed without its program, for `--last`.
@@ -208,6 +248,12 @@ impl<'a> Job<'a> {
         let words = self.flags(seed).filter(describes_test).words();
         words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
     }
+}
+
+/// Returns the command that runs all seeds that the plan of these flags needs.
+fn command_with_all_seeds(flags: &Flags, line: &CommandLine<'_>) -> String {
+    let flags = flags.without(&Role::OneRun.names()).without(&["--seed", "--sim", "--no-sim"]);
+    line.command("test", &flags.with_switch("--sim", true))
 }
 
 /// Gives the tests of an exercise the starts and the partitions that decide it under Maelstrom.

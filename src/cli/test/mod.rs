@@ -98,7 +98,7 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
 fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     let label = format!("task {}: ", exercise.task.name);
     let whose = whose(job);
-    let tests = counted(usize::try_from(job.count).unwrap_or(usize::MAX), "test");
+    let tests = counted(usize::try_from(job.count()).unwrap_or(usize::MAX), "test");
     let Some(gap) = exercise.gap() else {
         return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{whose}"));
     };
@@ -132,7 +132,7 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
 
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         for (number, case) in (1..).zip(&mut runner.cases[first..]) {
-            case.name = if job.count == 1 { name.to_string() } else { format!("{name}, test {number}") };
+            case.name = if job.count() == 1 { name.to_string() } else { format!("{name}, test {number}") };
         }
         check_signal()?;
         statuses.push(status);

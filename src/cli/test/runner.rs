@@ -13,7 +13,7 @@ use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::last;
 use crate::cli::job::task::Exercise;
-use crate::cli::job::test::Job;
+use crate::cli::job::test::{Job, TestSeeds};
 use crate::cli::job::test_args::TestArgs;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
@@ -92,7 +92,7 @@ impl<'a> Runner<'a> {
         catch_signals()?;
         self.so_far = SoFar::default();
         if self.is_quiet() {
-            self.show(&self.heading(job, job.plan.settings.seed, job.count))?;
+            self.show(&self.heading(job, job.plan.settings.seed, job.count()))?;
         }
 
         let mut plans = job.plans();
@@ -127,21 +127,22 @@ impl<'a> Runner<'a> {
             return 1;
         }
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        cores.min(usize::try_from(job.count - 1).unwrap_or(usize::MAX))
+        cores.min(usize::try_from(job.count() - 1).unwrap_or(usize::MAX))
     }
 
     fn run_alone(&mut self, job: &Job<'_>, subject: &Subject<'_>, plan: Plan) -> io::Result<u8> {
         let started = Instant::now();
-        let (job, plan, replay) = if job.has_seeds_of_plan() {
-            self.store.create()?;
-            seeds::select(job, subject, &self.store.path)?
-        } else {
-            (job, plan, None)
+        let (job, plan, replay) = match &job.seeds {
+            TestSeeds::Fixed { .. } => (job, plan, None),
+            TestSeeds::OfPlan { saved } => {
+                self.store.create()?;
+                seeds::select(job, saved.as_deref(), subject, &self.store.path)?
+            }
         };
         let test = PendingTest { started, ..self.test_creator(job, subject)(plan)? };
         self.store.announce(&test.folder);
         self.introduce(&test)?;
-        let progress = || Progress::new(test.plan.settings.time_limit, test.number(), job.count);
+        let progress = || Progress::new(test.plan.settings.time_limit, test.number(), job.count());
         let judged = test.run(progress, &AtomicBool::new(false))?;
         self.finish(test, judged, replay.as_ref())
     }
@@ -157,7 +158,7 @@ impl<'a> Runner<'a> {
         // The name of a report is its millisecond, and the names have to sort as the seeds do.
         let tests =
             plans.inspect(|_| thread::sleep(Duration::from_millis(1))).map(self.test_creator(job, subject));
-        let (store, mut progress) = (self.store, Progress::new(job.plan.settings.time_limit, 2, job.count));
+        let (store, mut progress) = (self.store, Progress::new(job.plan.settings.time_limit, 2, job.count()));
         let tests = tests.inspect(|test| test.iter().for_each(|test| store.announce(&test.folder)));
         let (mut status, mut last) = (Ok(0), None);
 
@@ -169,7 +170,7 @@ impl<'a> Runner<'a> {
                 |ran| {
                     status = ran.and_then(|(judged, test)| {
                         last = Some(test.folder.clone());
-                        progress.end_test(test.number(), job.count, || {
+                        progress.end_test(test.number(), job.count(), || {
                             self.introduce(&test)?;
                             self.finish(test, judged?, None)
                         })
@@ -283,7 +284,7 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(job.gaps_of_run(&world));
             // A later test can still show an effect, so only the last one gets these gaps.
             self.so_far.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
-            if number == job.count {
+            if number == job.count() {
                 outcome.gaps.extend(mem::take(&mut self.so_far.unobserved));
             }
             self.add_handling(job, number, &world, replay, &mut outcome);
@@ -324,7 +325,7 @@ impl<'a> Runner<'a> {
             handling.add(replay.handling.clone());
         }
         // A later test of the task can still disprove a gap.
-        if job.task.is_some() && number < job.count {
+        if job.task.is_some() && number < job.count() {
             return;
         }
 
@@ -359,7 +360,7 @@ impl<'a> Runner<'a> {
             return Ok(NO_VERDICT);
         }
         late_signal?;
-        if let Some(earlier) = job.earlier.as_ref().filter(|_| self.args.last && outcome.is_passed()) {
+        if let Some(earlier) = job.earlier().filter(|_| self.args.last && outcome.is_passed()) {
             if earlier.is_reduced() {
                 print_note(&"only the reduced test has passed: search again for other failures");
             } else if earlier.has_repeated_a_plan() {

@@ -17,6 +17,7 @@ use crate::workbench::world::plan::Plan;
 /// Runs the seeds that the job's plan needs, on all cores. Returns the job and the test that stand for them, and their results.
 pub(super) fn select<'j, 'a>(
     job: &'j Job<'a>,
+    saved: Option<&'j Job<'a>>,
     subject: &Subject<'_>,
     store: &Path,
 ) -> io::Result<(&'j Job<'a>, Plan, Option<Replay>)> {
@@ -30,12 +31,12 @@ pub(super) fn select<'j, 'a>(
 
     let run = || {
         // The reduced test is easier to read, as long as it fails.
-        if job.saved.is_some()
+        if saved.is_some()
             && run_saved(&runner, &job.plan)?.is_none_or(|run| run.results.verdict == Verdict::Invalid)
         {
             return Ok((job, job.plan.clone(), Some(Replay::FAILED_AT_ONCE)));
         }
-        let job = job.saved.as_deref().unwrap_or(job);
+        let job = saved.unwrap_or(job);
         let plan = &job.plan;
         let replay = Replay::run(&runner, plan, jobs, &|text| bar.set_message(text))?;
         Ok((job, replay.as_ref().map_or_else(|| plan.clone(), |replay| replay.shown(plan)), replay))
