@@ -57,11 +57,11 @@ fn measure(runner: &Runner<'_>, output: &Output<'_>, seeds: &mut Seeds) -> io::R
     let swarm = &seeds.swarm;
     let Drawn { time_limit, pace, .. } = swarm.drawn;
     let draws_times = time_limit || (pace && !swarm.fixed.faults.is_empty());
-    let is_program = workload::is_program(swarm.workload);
-    let request = if is_program { "request" } else { "write" };
+    let properties = workload::properties(swarm.workload);
+    let request = if properties.has_unknown_kinds { "request" } else { "write" };
     // The writes of a user's workload in Rust are unknown.
-    let has_leader =
-        is_program || workload::by_name(swarm.workload.name()).is_some_and(Workload::may_need_a_leader);
+    let has_leader = properties.has_unknown_roles
+        || workload::by_name(swarm.workload.name()).is_some_and(Workload::may_need_a_leader);
     if !(draws_times && has_leader && runner.driver().is_virtual()) {
         return Ok(None);
     }

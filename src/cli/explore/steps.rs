@@ -8,7 +8,7 @@ use crate::workbench::explore::search::Run;
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::program;
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::{Workload, is_program};
+use crate::workbench::workload::{Workload, properties};
 use crate::workbench::world::plan::Plan;
 
 /// Maximum steps of a small test.
@@ -72,7 +72,7 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
 /// Formats an operation as `n1: read => ok [5]`.
 fn describe(invocation: &Invocation, workload: &dyn Workload) -> String {
     let Invocation { node, operation, outcome, is_final, .. } = invocation;
-    if is_program(workload) {
+    if properties(workload).has_unknown_kinds {
         return format!("n{node}: {}", program::describe(invocation));
     }
     let result = match outcome {

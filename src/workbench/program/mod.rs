@@ -126,7 +126,17 @@ impl Workload for ProgramWorkload {
     }
 
     fn properties(&self) -> Properties {
-        Properties { program: Some(self.0), form: Form::Fields, ..Properties::default() }
+        Properties {
+            program: Some(self.0),
+            form: Form::Fields,
+            has_unknown_kinds: true,
+            may_refuse_a_kind: true,
+            has_unknown_roles: true,
+            may_name_nodes: true,
+            checks_clients: true,
+            has_pure_generator: true,
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

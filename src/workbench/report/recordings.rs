@@ -13,7 +13,7 @@ use crate::workbench::events::{Event, EventKind, events};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, Invocation, write_jsonl_with_clients};
 use crate::workbench::history_file::write_edn_with_clients;
-use crate::workbench::workload::is_program;
+use crate::workbench::workload::properties;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -46,8 +46,9 @@ const UNCHECKED_RESULTS: &str = r#"{
 pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     let operations = operations_to_write(world);
     let is_whole = world.history().len() <= OPERATIONS_MAX;
-    // The `step` of a workload program gets the names of the clients, so a later check needs them.
-    let clients = if is_program(world.workload()) { world.clients() } else { &BTreeMap::new() };
+    // A later check of the file has to get the same names.
+    let clients =
+        if properties(world.workload()).checks_clients { world.clients() } else { &BTreeMap::new() };
 
     let jsonl = write_buffered(&folder.join("history.jsonl"), |file| {
         let cut_line = format!(r#"{{"type":"info","process":"nemesis","f":"{CUT}","value":null}}"#);

@@ -60,7 +60,7 @@ use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome, never_sent};
 use crate::workbench::workload::{
-    CompletedTest, FINAL_ATTEMPTS, Finding, Workload, is_program, reads_after_probes,
+    CompletedTest, FINAL_ATTEMPTS, Finding, Workload, properties, reads_after_probes,
 };
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
@@ -255,7 +255,7 @@ impl Judgement {
         if verdict == Verdict::Valid && faults.is_none() {
             let unordered = order::missing(workload, settings, &names);
             // The checker of a workload program has its own rules, which are the same in a test.
-            let has_own_rules = is_program(workload);
+            let has_own_rules = properties(workload).has_unknown_kinds;
             let missing = || if has_own_rules { None } else { evidence::missing(history, workload) };
             if let Some(reason) = unordered.or_else(missing) {
                 verdict = Verdict::Unknown;
@@ -363,8 +363,8 @@ fn count_operations(
         })
         .collect();
     let mut stats = stats::check(&operations, settings.availability);
-    if is_program(workload) {
-        // A correct node can refuse each request of a type that a user has defined. Beside any success, that is only a gap.
+    if properties(workload).may_refuse_a_kind {
+        // Beside any success, a kind without one is only a gap.
         stats.without_success.retain(|kind, verdict| {
             *verdict = Verdict::Unknown;
             stats.all.ok == 0 || never_sent.contains_key(&**kind)
@@ -618,7 +618,7 @@ impl Results {
         }
 
         // The rules assume the requests of built-in workloads. For a program, a success can report a refusal.
-        let shown = if is_program(world.workload()) {
+        let shown = if properties(world.workload()).has_unknown_kinds {
             Vec::new()
         } else {
             self.finding.first_witnesses(world.history())

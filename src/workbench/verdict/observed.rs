@@ -7,7 +7,7 @@ use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, count_successes};
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::{Workload, is_program};
+use crate::workbench::workload::{Workload, properties};
 
 /// The effect that a history of reads lacks.
 pub(super) const A_WRITE: &str = "a write";
@@ -38,7 +38,7 @@ pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
 impl Observations {
     pub(crate) fn of(history: &[Invocation], workload: &dyn Workload) -> Self {
         let mut observations = Self::default();
-        if is_program(workload) {
+        if properties(workload).has_unknown_kinds {
             observations.successes(history);
             observations.shared_key(history);
             return observations;

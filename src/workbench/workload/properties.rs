@@ -8,6 +8,7 @@ use crate::workbench::history::data::Data;
 
 /// The properties of a workload. The type is not exported.
 #[derive(Clone, Copy, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Properties {
     /// Whether Maelstrom has a workload with this name.
     pub(crate) is_in_maelstrom: bool,
@@ -19,7 +20,19 @@ pub struct Properties {
     pub(crate) initial: Option<Initial>,
     /// Whether the checker copies the results of operations, which then take more memory.
     pub(crate) copies_results: bool,
-    /// The user's program, if the workload is one. The kinds of its operations then have no meaning for other checks.
+    /// Whether only the checker knows what a request does, and what its success means.
+    pub(crate) has_unknown_kinds: bool,
+    /// Whether a correct node can refuse each request of one kind.
+    pub(crate) may_refuse_a_kind: bool,
+    /// Whether nothing says if the nodes elect a leader.
+    pub(crate) has_unknown_roles: bool,
+    /// Whether a request can name a node, for example to remove it from its cluster.
+    pub(crate) may_name_nodes: bool,
+    /// Whether the checker gets the names of the clients.
+    pub(crate) checks_clients: bool,
+    /// Whether the generator has no state that a final phase needs, so that a plan can run without it.
+    pub(crate) has_pure_generator: bool,
+    /// The user's program, if the workload is one.
     pub(crate) program: Option<&'static dyn Programmed>,
 }
 

@@ -11,7 +11,7 @@ use crate::workbench::explore::Swarm;
 use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::Results;
-use crate::workbench::workload::is_program;
+use crate::workbench::workload::properties;
 use crate::workbench::world::World;
 
 /// The seed of the tests before a search. Process ids and random names follow from it, so no later test may have it.
@@ -62,7 +62,7 @@ fn peers(world: &World) -> Peers {
     if world.settings().nodes > 2 && world.has_central_node() {
         Peers::WithLeader
     } else if world.has_messages_between_nodes() || world.waits().has_connected_nodes {
-        if is_program(world.workload()) { Peers::Unclear } else { Peers::Equal }
+        if properties(world.workload()).has_unknown_roles { Peers::Unclear } else { Peers::Equal }
     } else {
         Peers::Unused
     }

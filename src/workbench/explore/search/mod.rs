@@ -58,7 +58,7 @@ use crate::workbench::environment::journal::Logging;
 use crate::workbench::verdict::Observations;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::handling::Handling;
-use crate::workbench::workload::is_program;
+use crate::workbench::workload::properties;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -287,7 +287,7 @@ impl<'a, O: Observer> Search<'a, O> {
         let mut state = self.state();
         state.findings.add_counts(&tried);
         state.findings.add_handling(handling);
-        if is_program(plan.workload) {
+        if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
         }
         if !plan.may_be_reduced() {

@@ -12,7 +12,7 @@ use crate::workbench::environment::fault::{Action, Cut, Links, PlannedFault};
 use crate::workbench::environment::settings::{Settings, TimeScale};
 use crate::workbench::explore::Swarm;
 use crate::workbench::history::Operation;
-use crate::workbench::workload::{Workload, generate_writes, is_program};
+use crate::workbench::workload::{Workload, generate_writes, properties};
 use crate::workbench::world::plan::{Plan, PlannedOperation};
 use crate::workbench::world::{World, is_served};
 
@@ -113,7 +113,7 @@ fn writes(
     workload: &'static dyn Workload,
     settings: &Settings,
 ) -> io::Result<Vec<PlannedOperation>> {
-    let writes: Vec<_> = if is_program(workload) {
+    let writes: Vec<_> = if properties(workload).has_unknown_kinds {
         first_success(runner, workload, settings)?.into_iter().cycle().take(REPETITIONS).collect()
     } else {
         generate_writes(&mut *workload.generator(settings), settings.workers, &mut Rng::with_seed(0))

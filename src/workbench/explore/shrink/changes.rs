@@ -6,7 +6,7 @@ use crate::time::Duration;
 use crate::workbench::environment::fault::{Action, Crash, Cut, Fault, Links, Loss};
 use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::workload::is_program;
+use crate::workbench::workload::properties;
 use crate::workbench::world::plan::Plan;
 
 /// A plan is not shortened to less than this.
@@ -150,11 +150,13 @@ pub(crate) fn without_node(plan: &Plan, index: usize) -> Option<Plan> {
         true
     });
 
-    // A request of a workload program can name a node, as a change of members does. That name has to keep its meaning.
+    // A name of a node in a request has to keep its meaning.
     let moved: Vec<_> =
         (index..nodes).map(|moved| format!("\"{}\"", plan.settings.node_name(first_node + moved))).collect();
     let mut requests = plan.operations.iter().flatten().map(|planned| planned.operation.value.to_string());
-    if is_program(plan.workload) && requests.any(|request| moved.iter().any(|name| request.contains(name))) {
+    if properties(plan.workload).may_name_nodes
+        && requests.any(|request| moved.iter().any(|name| request.contains(name)))
+    {
         return None;
     }
     Some(plan)

@@ -51,8 +51,8 @@ impl Clients {
         self.progress = Progress {
             started: cluster.now,
             waiting: workers.clone().map(|worker| (worker, None)).collect(),
-            // The requests of a program can have removed a node from its cluster.
-            is_one_enough: self.program.is_some()
+            // A request can have removed a node from its cluster.
+            is_one_enough: self.workload.properties().may_name_nodes
                 || (self.workload.may_need_a_leader() && served_before.contains(&false)),
             has_one_served: served_after.contains(&true),
             refusals: Vec::new(),
@@ -92,8 +92,9 @@ impl Clients {
             // A node that has never served such a request has nothing to recover. Other checks report it.
             let has_served_earlier = self.operations.history.iter().any(|earlier| {
                 let is_by_node = earlier.node == probe.node || self.workload.may_need_a_leader();
-                // The probes of a workload program have all types, and one success is enough.
-                let is_alike = self.program.is_some() || earlier.operation.f == probe.operation.f;
+                // If a node may refuse a kind, the probes have all kinds, and one success is enough.
+                let is_alike =
+                    earlier.operation.f == probe.operation.f || self.workload.properties().may_refuse_a_kind;
                 is_by_node && is_alike && is_served(earlier)
             });
             let is_excused = !has_timed_out && (refers_to_leader || !has_served_earlier);

@@ -82,7 +82,7 @@ impl Clients {
         let Operations { generator, rng, .. } = &mut self.operations;
         let mut cx = GeneratorContext { rng, now, process: self.workers[worker].process };
         let operation = match planned {
-            Some(planned) if self.program.is_some() => planned,
+            Some(planned) if self.workload.properties().has_pure_generator => planned,
             // Any other generator runs even for planned operations, because its state determines the final phase.
             _ => {
                 let generated = generator.next(worker, &mut cx);
