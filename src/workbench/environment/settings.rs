@@ -173,6 +173,13 @@ pub struct SearchOptions {
     pub(crate) requirements: Requirements,
 }
 
+impl SearchOptions {
+    /// Whether a search has drawn the test. Released programs and plans state that only with this field.
+    pub(crate) const fn is_from_search(&self) -> bool {
+        self.requires_progress
+    }
+}
+
 /// A factor for the times of a search, for nodes with slow timers.
 ///
 /// It stretches tests, faults, the pauses between them, and the time that the nodes get to recover.

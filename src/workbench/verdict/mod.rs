@@ -382,7 +382,7 @@ fn count_operations(
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
             // A search draws tests that end during the start of any node. Its longer tests show whether refusals end.
-            let is_refused_in_search = settings.search.requires_progress && may_be_unready(invocation);
+            let is_refused_in_search = settings.search.is_from_search() && may_be_unready(invocation);
             let may_be_starting = workload.may_need_a_leader() || is_refused_in_search;
             let elected = if may_be_starting { began + recovery } else { began };
             operation.excuse = excuse(invocation, elected, faults, recovery);

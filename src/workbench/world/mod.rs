@@ -554,8 +554,7 @@ impl Plan {
         // Released versions can read a plan without these fields.
         settings.search.requires_write &= world.depends_on_last_writes();
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
-        let origin =
-            Origin { writer: writer_of_file(settings.search.requires_progress), ..Origin::default() };
+        let origin = Origin { writer: writer_of_file(settings.search.is_from_search()), ..Origin::default() };
         Self { workload: world.workload(), settings, operations: None, origin, seed_counts: None }
     }
 }
