@@ -6,12 +6,15 @@ use std::collections::BTreeMap;
 
 use messenger::messages::counter;
 use messenger::store::{BadRecord, parse_record};
-use messenger::{Cluster, Context, Duration, Handler, Request, RpcError, at_init};
+use messenger::{Cluster, Context, Duration, Request, RpcError, TypedHandler, at_init};
 use serde::{Deserialize, Serialize};
 
+/// The requests of clients, and the message between nodes.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum PeerMessage {
+enum Message {
+    Add { delta: i64 },
+    Read,
     Sum { sum: i64 },
 }
 
@@ -30,31 +33,38 @@ impl Counter {
     }
 }
 
-impl Handler for Counter {
+impl TypedHandler for Counter {
+    type Body<'a> = Message;
+
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         cx.every(Duration::from_millis(200), |this, cx| {
             // Before the first addition, another node may not be started yet.
             if this.own > 0 {
-                cx.broadcast_with(&PeerMessage::Sum { sum: this.own }).expect("the message is valid");
+                cx.broadcast_with(&Message::Sum { sum: this.own }).expect("the message is valid");
             }
         });
     }
 
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        if let Some(PeerMessage::Sum { sum }) = request.try_parse()? {
-            if let Some(known) = self.others.get_mut(request.src()) {
-                *known = sum.max(*known);
-            }
-            return Ok(());
-        }
-        match request.parse()? {
-            counter::Request::Add { delta } => {
+    fn on_request(
+        &mut self,
+        body: Message,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
+            Message::Add { delta } => {
                 self.own += delta;
                 cx.reply_with(request, &counter::Reply::AddOk)
             }
-            counter::Request::Read => {
+            Message::Read => {
                 let value = self.own + self.others.values().sum::<i64>();
                 cx.reply_with(request, &counter::Reply::ReadOk { value })
+            }
+            Message::Sum { sum } => {
+                if let Some(known) = self.others.get_mut(request.src()) {
+                    *known = sum.max(*known);
+                }
+                Ok(())
             }
         }
     }

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
 
 use messenger::kv::{Cas, Kv, Lin};
-use messenger::{Answer, Context, Duration, Handle, Handler, Request, RpcError};
+use messenger::messages::unique_ids;
+use messenger::{Answer, Context, Duration, Handle, Request, RpcError, TypedHandler};
 use serde::Serialize;
 
 const LEASE: Duration = Duration::from_secs(1);
@@ -24,8 +25,15 @@ struct Holder {
     until: Duration,
 }
 
-impl Handler for Holder {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+impl TypedHandler for Holder {
+    type Body<'a> = unique_ids::Request;
+
+    fn on_request(
+        &mut self,
+        _: unique_ids::Request,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
         cx.wait(request, async |node| {
             node.until(|this| !this.is_busy).await;
             node.state(|this| this.is_busy = true);

@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use messenger::messages::unique_ids;
 use messenger::store::{BadRecord, parse_record};
-use messenger::{Answer, Context, Duration, Handle, Handler, Request, RpcError};
+use messenger::{Answer, Context, Duration, Handle, Request, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 /// A round, and the node that proposes in it.
@@ -18,7 +17,8 @@ type Token = u64;
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum PeerRequest {
+enum Message {
+    Generate,
     Prepare { number: u64, ballot: Ballot },
     Accept { number: u64, ballot: Ballot, value: Token },
 }
@@ -50,18 +50,27 @@ struct Paxos {
     next: u64,
 }
 
-impl Handler for Paxos {
-    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        if let Some(message) = request.try_parse()? {
-            let response = self.vote(message, cx)?;
-            return cx.reply_with(request, &response);
-        }
+impl TypedHandler for Paxos {
+    type Body<'a> = Message;
 
-        let unique_ids::Request::Generate = request.parse()?;
-        let token = cx.rng().u64(..);
-        cx.wait(request, async move |node| {
-            node.timeout(Duration::from_secs(4), generate(&node, token)).await?
-        })
+    fn on_request(
+        &mut self,
+        body: Message,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        match body {
+            Message::Generate => {
+                let token = cx.rng().u64(..);
+                cx.wait(request, async move |node| {
+                    node.timeout(Duration::from_secs(4), generate(&node, token)).await?
+                })
+            }
+            Message::Prepare { number, .. } | Message::Accept { number, .. } => {
+                let response = self.vote(number, body, cx)?;
+                cx.reply_with(request, &response)
+            }
+        }
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
@@ -73,15 +82,19 @@ impl Handler for Paxos {
 
 impl Paxos {
     /// Handles a request as an acceptor. The response leaves when the record is durable.
-    fn vote(&mut self, request: PeerRequest, cx: &mut Context<'_, Self>) -> Result<PeerResponse, RpcError> {
-        let (PeerRequest::Prepare { number, .. } | PeerRequest::Accept { number, .. }) = request;
+    fn vote(
+        &mut self,
+        number: u64,
+        request: Message,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<PeerResponse, RpcError> {
         let acceptor = self.acceptors.entry(number).or_default();
         let response = match request {
-            PeerRequest::Prepare { ballot, .. } if ballot > acceptor.promised => {
+            Message::Prepare { ballot, .. } if ballot > acceptor.promised => {
                 acceptor.promised = ballot;
                 PeerResponse::Promised { accepted: acceptor.accepted.clone() }
             }
-            PeerRequest::Accept { ballot, value, .. } if ballot >= acceptor.promised => {
+            Message::Accept { ballot, value, .. } if ballot >= acceptor.promised => {
                 *acceptor = Acceptor { promised: ballot.clone(), accepted: Some((ballot, value)) };
                 PeerResponse::Accepted
             }
@@ -124,7 +137,7 @@ async fn decide(node: &Handle<Paxos>, number: u64, own: Token) -> Token {
 }
 
 async fn propose(node: &Handle<Paxos>, number: u64, ballot: Ballot, own: Token) -> Result<Token, RpcError> {
-    let promises = node.quorum_with(&PeerRequest::Prepare { number, ballot: ballot.clone() }).await?;
+    let promises = node.quorum_with(&Message::Prepare { number, ballot: ballot.clone() }).await?;
     let mut earlier = Vec::new();
     for (_, promise) in &promises.accepted {
         if let PeerResponse::Promised { accepted } = promise.parse()? {
@@ -133,7 +146,7 @@ async fn propose(node: &Handle<Paxos>, number: u64, ballot: Ballot, own: Token) 
     }
 
     let value = highest(earlier).map_or(own, |(_, value)| value);
-    node.quorum_with(&PeerRequest::Accept { number, ballot, value }).await?;
+    node.quorum_with(&Message::Accept { number, ballot, value }).await?;
     Ok(value)
 }
 
