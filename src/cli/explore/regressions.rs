@@ -74,6 +74,7 @@ pub(super) fn run(
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
+        // These settings belong to the search, and not to the saved failure.
         plan.settings.search.separation = seeds.swarm.fixed.search.separation;
         plan.settings.search.requires_write |= seeds.swarm.fixed.search.requires_write;
         plan.settings.logging = args.job.logging.messages();
@@ -122,16 +123,17 @@ pub(super) fn run(
             let unknown = if unknown > 0 { format!(" ({unknown} unknown)") } else { String::new() };
             print_line(args, &format!("saved failures: {ran} ran{unknown}, {} skipped", skipped.len()))?;
         }
-        for (file, _) in skipped.iter().filter(|_| args.job.logging.verbose) {
-            print_line(
-                args,
-                &format!("  {} has another workload, or other faults or settings", file.display()),
-            )?;
+        if args.job.logging.verbose {
+            for (file, _) in &skipped {
+                let file = file.display();
+                print_line(args, &format!("  {file} has another workload, or other faults or settings"))?;
+            }
         }
-        let print = |(reason, summary): (String, _)| {
-            print_line(args, &reason).and_then(|()| print_text(args, &summary)).map(|()| reason)
-        };
-        failures.into_iter().map(print).collect()
+        for (reason, summary) in &failures {
+            print_line(args, reason)?;
+            print_text(args, summary)?;
+        }
+        Ok(failures.into_iter().map(|(reason, _)| reason).collect())
     })
 }
 

@@ -93,7 +93,8 @@ impl Grader<'_> {
         }
         // A task without a program is not begun, and must not hide the failure of another task.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
-        if let Some(reason) = graded.reason().filter(|_| !has_own_report)
+        if !has_own_report
+            && let Some(reason) = graded.reason()
             && check_signal().is_ok()
             && attempt.program_path().is_ok()
         {
@@ -205,7 +206,8 @@ impl Attempt<'_> {
         let first = Path::new(self.grader.args.args.first()?);
         let is_option = first.as_os_str().as_encoded_bytes().starts_with(b"-");
         let extensions = INTERPRETERS.iter().find(|(known, _)| *known == name)?.1;
-        (!is_option && extensions.contains(&first.extension()?.to_str()?)).then_some(first)
+        let is_script = extensions.contains(&first.extension()?.to_str()?);
+        if is_script && !is_option { Some(first) } else { None }
     }
 
     /// Returns a command that runs in the submission's folder.
@@ -233,10 +235,10 @@ impl Attempt<'_> {
             |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
         let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
         let all_seeds = self.grader.flags(&graded.task.name).without(&["--seed", "--seeds"]);
-        let whole_task = || self.grader.line.command("grade", &all_seeds);
-        // `test --task` can run all tests of an exercise.
+        // `test --last` repeats only this seed, so its pass is a gap. With `--task`, it can run all seeds itself.
         if !flags.has("--task")
-            && let Some(gap) = Gap::of_seeds(1, test.whole_count, whole_task)
+            && let Some(gap) =
+                Gap::of_seeds(1, test.whole_count, || self.grader.line.command("grade", &all_seeds))
         {
             flags = flags.with("--gap-of-last", gap.to_string());
         }

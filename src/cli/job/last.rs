@@ -137,8 +137,8 @@ pub(super) fn invalid_report(store: &Path, line: &CommandLine<'_>) -> io::Result
 
 /// Refuses another program in place of a submission's, which usually has the same name.
 fn check_submission(store: &Path, line: &CommandLine<'_>) -> io::Result<()> {
-    if let Some(name) =
-        recorded::other_submission(store).filter(|_| values_of("--bin", &line.typed).is_empty())
+    if values_of("--bin", &line.typed).is_empty()
+        && let Some(name) = recorded::other_submission(store)
     {
         return Err(invalid(format!(
             "--bin is missing: this is the store of the submission {name}; pass --bin in the folder of the \
@@ -157,15 +157,15 @@ fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flag
         let Some(path) = flags.value("--plan").map(Path::new) else { break };
         let is_partial =
             read_plan(path, line.own.workloads).is_ok_and(|plan| plan.origin.extent != Extent::Whole);
-        let Some(cut) = RecordedTest::read(path).filter(|test| is_partial && !test.outcome.flags.is_empty())
-        else {
-            break;
+        let cut = match RecordedTest::read(path) {
+            Some(test) if is_partial && !test.outcome.flags.is_empty() => test,
+            _ => break,
         };
         // Flags beside the plan, such as `--seed`, also apply to the whole test.
         let added = flags.without(&["--plan"]);
         let whole = cut.flags(line)?.filter(|flag| !added.has(&flag.name));
-        flags =
-            if added.only(&TASK_FLAGS).is_empty() { whole } else { whole.without(&TASK_FLAGS) }.chain(&added);
+        let whole = if added.only(&TASK_FLAGS).is_empty() { whole } else { whole.without(&TASK_FLAGS) };
+        flags = whole.chain(&added);
     }
     Ok(flags)
 }

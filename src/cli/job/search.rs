@@ -117,7 +117,8 @@ impl Search {
             args.job.args.splice(..0, args.job.positional.drain(..));
             let ExploreArgs { job, first_seed, time_scale, real_time, check_determinism, new_starts, .. } =
                 args;
-            let first_seed = first_seed.or(job.plan.is_none().then_some(0));
+            // Without a plan, the default is the same as `--first-seed 0`.
+            let first_seed = if job.plan.is_none() { first_seed.or(Some(0)) } else { first_seed };
             Some((
                 job,
                 task.map(|task| task.name),
@@ -149,7 +150,9 @@ impl Search {
         };
         // `--last` only reduces a known failure.
         plan.settings.search.requires_write |= driver.is_virtual() && self.last.is_none();
-        plan.settings.faults.extend(drawn.short_stalls.then_some(Fault::Stall));
+        if drawn.short_stalls {
+            plan.settings.faults.extend([Fault::Stall]);
+        }
         let program = Program::new(&args.job, is_virtual, &plan, line)?;
         if let Some(last) = &self.last {
             recorded::check(None, Some(last), &program, line)?;

@@ -75,8 +75,10 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
 /// Runs jobs until one fails, and returns the last exit status.
 fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
     for job in jobs {
-        let Some(exercise) = job.task.as_ref().filter(|_| !runner.args.task.is_empty()) else {
-            return run_one(runner, job);
+        let exercise = match &job.task {
+            Some(exercise) if !runner.args.task.is_empty() => exercise,
+            // A plan or a grade can also name a task, but then the job is only one of its tests.
+            _ => return run_one(runner, job),
         };
         let task = &exercise.task;
         if runner.screen().is_none() {
@@ -114,7 +116,8 @@ const fn whose(job: &Job<'_>) -> &'static str {
 /// Runs a job that can have the rules of a task, but is not all of it.
 fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
-    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0 && runner.weak_plans() == 0) {
+    let is_verified = status == 0 && runner.weak_plans() == 0;
+    if is_verified && let Some(exercise) = &job.task {
         runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;
     }
     Ok(status)
@@ -136,14 +139,17 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
         }
         check_signal()?;
         statuses.push(status);
-        failed.extend((status != 0).then(|| format!("  not valid: {}", file.display())));
+        if status != 0 {
+            failed.push(format!("  not valid: {}", file.display()));
+        }
     }
 
     let whose = jobs.first().map_or("", |(_, job)| whose(job));
-    let remark = (runner.weak_plans() > 0 && failed.is_empty())
-        .then(|| format!("; {NOT_VERIFIED}: {}", counted(runner.weak_plans(), "test")));
-    let (passed, plans) = (jobs.len() - failed.len(), counted(jobs.len(), "plan"));
-    runner.announce(&format!("{passed} of {plans} passed{whose}{}", remark.unwrap_or_default()))?;
+    let mut total = format!("{} of {} passed{whose}", jobs.len() - failed.len(), counted(jobs.len(), "plan"));
+    if failed.is_empty() && runner.weak_plans() > 0 {
+        total = format!("{total}; {NOT_VERIFIED}: {}", counted(runner.weak_plans(), "test"));
+    }
+    runner.announce(&total)?;
     failed.iter().try_for_each(|line| runner.announce(line))?;
     // An unknown test has a higher status than an invalid one, but is not worse.
     let unknown = verdict_status(Verdict::Unknown);

@@ -272,10 +272,11 @@ impl<'a> Runner<'a> {
         outcome.task = job.task.as_ref().map(Exercise::label);
         outcome.is_repetition = self.args.last;
         outcome.is_shortened |= plan.origin.extent == Extent::Shortened;
-        if let Some(exercise) = job.task.as_ref().filter(|_| outcome.verdict == Status::Valid) {
+        if outcome.verdict == Status::Valid
+            && let Some(exercise) = &job.task
+        {
             outcome.task_failure = exercise.task.check_rules(&report, &outcome);
         }
-        outcome.gap_of_last = job.gap_of_last.clone().filter(|_| !outcome.is_passed());
         if outcome.is_passed() {
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(replay.and_then(Replay::gap));
@@ -296,7 +297,9 @@ impl<'a> Runner<'a> {
                 outcome.lines.hide_choices_of_plan(&results);
             }
         } else {
+            // A failure has no gaps, but a later pass of `test --last` has this one.
             outcome.gaps = Gaps::default();
+            outcome.gap_of_last.clone_from(&job.gap_of_last);
         }
 
         let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
@@ -353,14 +356,18 @@ impl<'a> Runner<'a> {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
             let last_lines = if has_last_line { self.last_lines(job, &outcome) } else { Vec::new() };
-            print_styled(&self.summary(job, &outcome, written.is_ok().then_some(&folder), &last_lines))?;
+            let report = if written.is_ok() { Some(folder.as_path()) } else { None };
+            print_styled(&self.summary(job, &outcome, report, &last_lines))?;
         }
         if let Err(error) = written {
             print_error(&format_args!("{INCOMPLETE}: {error}"));
             return Ok(NO_VERDICT);
         }
         late_signal?;
-        if let Some(earlier) = job.earlier().filter(|_| self.args.last && outcome.is_passed()) {
+        if self.args.last
+            && outcome.is_passed()
+            && let Some(earlier) = job.earlier()
+        {
             if earlier.is_reduced() {
                 print_note(&"only the reduced test has passed: search again for other failures");
             } else if earlier.has_repeated_a_plan() {
@@ -375,12 +382,10 @@ impl<'a> Runner<'a> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
-        // A task can require more than a valid test, and has its own last line.
-        if job.task.is_none()
-            && !outcome.gaps.iter().any(|gap| {
-                gap.place() == Place::LastLine || self.args.output.strict || self.screen().is_some()
-            })
-        {
+        let is_qualified = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
+            || (!outcome.gaps.is_empty() && (self.args.output.strict || self.screen().is_some()));
+        // A task can require more than a valid test, and has its own last line. A gap must not be followed by a success.
+        if job.task.is_none() && !is_qualified {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }
         lines
@@ -429,8 +434,12 @@ impl<'a> Runner<'a> {
             } else {
                 text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
             }
-            let hint = exercise.task.hint_for(outcome).filter(|_| !self.args.task.is_empty());
-            text.append(&hint.iter().map(|hint| format!("hint: {hint}")).collect());
+            // A grade prints the hint itself.
+            if !self.args.task.is_empty()
+                && let Some(hint) = exercise.task.hint_for(outcome)
+            {
+                text.push(format!("hint: {hint}"));
+            }
         }
         text
     }

@@ -214,7 +214,7 @@ impl Outcome {
             causes: results.why.iter().map(|why| why.sentence.clone()).collect(),
             crossing: world.waits().crossing.clone(),
             wrong_operations: wrong_operations(report),
-            moment: Moment::of(world, results).filter(|_| cut_short.is_none()),
+            moment: if cut_short.is_some() { None } else { Moment::of(world, results) },
             faults: world.faults().iter().map(fault).collect(),
             program: report.program.to_owned(),
             command: report.command.map(str::to_owned),

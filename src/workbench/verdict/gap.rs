@@ -129,12 +129,14 @@ impl Gap {
         };
         let is_test_of_maelstrom = world.workload().properties().is_in_maelstrom
             && world.faults().iter().all(|window| window.fault == Fault::Partition);
-        is_test_of_maelstrom.then(|| {
-            Self::LateResponse(format!(
-                "n{node} responded at {}, after {cause}; Maelstrom then reads nothing more from the node",
-                Seconds(at)
-            ))
-        })
+        if !is_test_of_maelstrom {
+            // The gap warns of a failure under Maelstrom, which cannot run this test.
+            return None;
+        }
+        Some(Self::LateResponse(format!(
+            "n{node} responded at {}, after {cause}; Maelstrom then reads nothing more from the node",
+            Seconds(at)
+        )))
     }
 
     /// Returns the gap of a pass in `ran` seeds, if its failure needs more.

@@ -253,11 +253,13 @@ impl Judgement {
         let mut verdict = finding.verdict();
         let mut notes = Vec::new();
         if verdict == Verdict::Valid && faults.is_none() {
-            let unordered = order::missing(workload, settings, &names);
+            let mut missing = order::missing(workload, settings, &names);
             // The checker of a workload program has its own rules, which are the same in a test.
             let has_own_rules = properties(workload).has_unknown_kinds;
-            let missing = || if has_own_rules { None } else { evidence::missing(history, workload) };
-            if let Some(reason) = unordered.or_else(missing) {
+            if missing.is_none() && !has_own_rules {
+                missing = evidence::missing(history, workload);
+            }
+            if let Some(reason) = missing {
                 verdict = Verdict::Unknown;
                 notes.push(reason);
             } else if !has_own_rules {
@@ -484,7 +486,7 @@ fn excuse(
         return Some(Excuse::Faults);
     }
     // Without a fault, a conflict can abort an operation.
-    (code == Some(ErrorCode::ABORT)).then_some(Excuse::State)
+    if code == Some(ErrorCode::ABORT) { Some(Excuse::State) } else { None }
 }
 
 /// Whether a fault, or the recovery from it, can make an operation fail on a correct node.

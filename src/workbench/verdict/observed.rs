@@ -32,7 +32,7 @@ pub(crate) struct Observations {
 /// Returns `None` for the note that counts missing elements of a queue, because its text differs in each test.
 pub(crate) fn unobserved_effect(note: &str) -> Option<String> {
     let effect = note.strip_prefix(NEVER_OBSERVED)?.split(';').next()?;
-    (!effect.starts_with(|first: char| first.is_ascii_digit())).then(|| effect.to_owned())
+    if effect.starts_with(|first: char| first.is_ascii_digit()) { None } else { Some(effect.to_owned()) }
 }
 
 impl Observations {
@@ -162,22 +162,21 @@ impl Observations {
 
     /// The effect is missing if each of several nodes returned only elements of its own clients.
     fn remote_element(&mut self, history: &[Invocation]) {
-        let of_kind = |f| history.iter().filter(move |invocation| invocation.operation.f == f);
-        let Some(first) = of_kind("enqueue").next() else { return };
+        let writes = history.iter().filter(|invocation| invocation.operation.f == "enqueue");
+        let Some(first) = writes.clone().next() else { return };
         if history.iter().all(|invocation| invocation.node == first.node) {
             return;
         }
 
         let enqueued: BTreeSet<_> =
-            of_kind("enqueue").map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
+            writes.map(|enqueue| (enqueue.node, enqueue.operation.value.to_string())).collect();
         let is_foreign =
             |node, element: &Data| *element != Data::Null && !enqueued.contains(&(node, element.to_string()));
-        let is_observed = of_kind("dequeue")
-            .any(|dequeue| dequeue.answer().is_some_and(|element| is_foreign(dequeue.node, element)))
-            || of_kind("drain").any(|drain| {
-                drain
-                    .answer()
-                    .is_some_and(|list| list.items().any(|element| is_foreign(drain.node, &element)))
+        let is_observed =
+            history.iter().any(|invocation| match (invocation.operation.f, invocation.answer()) {
+                ("dequeue", Some(element)) => is_foreign(invocation.node, element),
+                ("drain", Some(list)) => list.items().any(|element| is_foreign(invocation.node, &element)),
+                _ => false,
             });
         self.add(REMOTE_ELEMENT, is_observed);
     }

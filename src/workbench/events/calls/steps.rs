@@ -73,9 +73,10 @@ impl<'a> Messages<'a> {
     /// Returns no steps if the journal lacks the request.
     pub(super) fn steps(&self, operation: usize) -> Vec<Step> {
         let own: Vec<_> = self.index.messages_of(operation).collect();
-        let Some(invocation) = self.world.history().get(operation).filter(|_| !own.is_empty()) else {
+        if own.is_empty() {
             return Vec::new();
-        };
+        }
+        let Some(invocation) = self.world.history().get(operation) else { return Vec::new() };
         let end = invocation.interval.completed;
 
         let calls: Vec<_> = own.iter().map(|&message| self.identity(message)).collect();
@@ -211,7 +212,7 @@ impl<'a> Messages<'a> {
         let result = self.index.response(call)?;
         let is_early = self.entries[own].src == self.entries[call].src
             && self.index.sent(own) < self.index.arrived(result);
-        is_early.then(|| excerpt(&self.index.header(own).kind).to_string())
+        if is_early { Some(excerpt(&self.index.header(own).kind).to_string()) } else { None }
     }
 
     /// For a service's response to a read, describes the last write to that key, unless the operation made it itself.

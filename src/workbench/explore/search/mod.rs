@@ -193,12 +193,13 @@ impl<'a, O: Observer> Search<'a, O> {
 
         // A search without a test has no result, so the first seed runs in any case.
         let is_late = index > 0 && time_max.is_some_and(|time| self.started.elapsed() >= time);
-        (index < seeds_max && !is_late).then(|| shard.seed(first_seed, index))
+        if index >= seeds_max || is_late { None } else { Some(shard.seed(first_seed, index)) }
     }
 
     fn plan(&self, seed: u64) -> Plan {
         let is_traced = self.runner.driver() == Driver::Traced;
-        self.seeds.plan(seed, self.runner.sharing.start_seed(seed).filter(|_| is_traced))
+        // Only traced processes can be copied, so that several seeds share one start.
+        self.seeds.plan(seed, if is_traced { self.runner.sharing.start_seed(seed) } else { None })
     }
 
     fn run_seeds(&self) {
@@ -211,13 +212,14 @@ impl<'a, O: Observer> Search<'a, O> {
     fn run_seed(&self, seed: u64) {
         let plan = self.plan(seed);
         let is_shared = plan.settings.search.start_seed == Some(starts::start_seed_of_group(seed));
-        let difference = self.options.checks_determinism.then(|| self.difference(&plan)).flatten();
+        let difference = if self.options.checks_determinism { self.difference(&plan) } else { None };
         let mut run = self.run_confirmed(&plan);
         self.runner.report_if_interrupted(&run);
         let recovered = run_with_long_recovery(self.runner, &run, &|| !self.runner.is_stopped());
         if self.runner.is_stopped() {
             return;
         }
+        // Copies can have been given up during this test. If they have disturbed it, it runs again with new starts.
         let has_old_start = self.plan(seed).settings.search.start_seed != plan.settings.search.start_seed;
         if has_old_start && self.runner.sharing.is_disturbed(seed) {
             return self.run_seed(seed);
@@ -303,12 +305,12 @@ impl<'a, O: Observer> Search<'a, O> {
                 if self.seeds.swarm.drawn.latency { tried.settings.latency.describe_drawn() } else { None };
             state.findings.unknown.describe(seed, references.clone(), latency);
         }
-        let new_kind = kind.filter(|_| rank == Some(1));
-        if let Some(kind) = &new_kind {
+        // The first seed of a kind of failure stands for all later ones.
+        let is_new_failure = rank == Some(1);
+        if is_new_failure && let Some(kind) = &kind {
             state.findings.failures.set_references(kind, references.clone());
         }
 
-        let is_new_failure = new_kind.is_some();
         let ended = EndedSeed {
             tried: &tried,
             difference: difference.as_deref(),
@@ -326,7 +328,7 @@ impl<'a, O: Observer> Search<'a, O> {
         let gap = run.results.wrong_refusal.as_ref()?;
         let mut state = self.state();
         let is_first = !mem::replace(&mut state.has_refusal, true);
-        (is_first && state.findings.failures.count() == 0).then_some(gap)
+        if is_first && state.findings.failures.count() == 0 { Some(gap) } else { None }
     }
 
     /// Whether a failed seed gets a report. `rank` is 1 for the first seed of its kind of failure.
