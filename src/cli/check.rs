@@ -146,9 +146,12 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         print_json(&worst, &names)?;
     } else {
         let size = size(&worst, history_count, &names);
+        // As in a test, the verdict names the model that has given it.
+        let model = args.workload.0;
+        let label = if workload::is_program(model) { format!("{}: ", model.name()) } else { String::new() };
         print_styled(&match Screen::of_stdout(args.verbose) {
-            Some(screen) => brief(screen, &worst.judgement, &size),
-            None => summary(&worst.judgement, &size),
+            Some(screen) => brief(screen, &worst.judgement, &label, &size),
+            None => summary(&worst.judgement, &label, &size),
         })?;
     }
 
@@ -206,8 +209,8 @@ fn lists(judgement: &Judgement) -> impl Iterator<Item = (&'static str, String)> 
     lists.into_iter().filter(|(_, items)| !items.is_empty()).map(|(label, items)| (label, items.join(", ")))
 }
 
-fn summary(judgement: &Judgement, size: &str) -> Text {
-    let mut text = Text::from_verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
+fn summary(judgement: &Judgement, label: &str, size: &str) -> Text {
+    let mut text = Text::from_verdict(label, judgement.verdict, verdict_word(judgement.verdict), size);
     for (label, items) in lists(judgement) {
         text.push(format_args!("  {label}: {items}"));
     }
@@ -219,9 +222,9 @@ fn summary(judgement: &Judgement, size: &str) -> Text {
     text
 }
 
-fn brief(mut screen: Screen, judgement: &Judgement, size: &str) -> Text {
+fn brief(mut screen: Screen, judgement: &Judgement, label: &str, size: &str) -> Text {
     let (mut verdict, mut references) = (screen.blank(), screen.blank());
-    verdict.verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
+    verdict.verdict(label, judgement.verdict, verdict_word(judgement.verdict), size);
     let (finding, lines) = judgement.lines();
     if let Some((meaning, command)) = finding.map(|finding| meaning(&program_name(), finding)) {
         references.line("");

@@ -210,12 +210,16 @@ fn read_step(fields: &Fields<'_>) -> Result<StepResult, String> {
         fields.get("wrong").map_or(Ok(None), |wrong| serde_json::from_str::<Option<Box<str>>>(wrong.get()));
     let (state, states) = (fields.get("state"), fields.get("states"));
     let listed = states.and_then(|states| serde_json::from_str::<Vec<&RawValue>>(states.get()).ok());
+    let has_no_state = state.is_none_or(|state| state.get() == "null");
     // A struct writes all its fields. An unused `wrong` or `states` is empty or null, but an unused `state` can be anything.
     match (wrong, state, listed.as_deref()) {
         (Ok(Some(reason)), ..) if !reason.is_empty() || state.or(states).is_none() => Ok(Err(reason)),
         (Ok(_), _, Some(listed @ [_, ..])) => Ok(Ok(listed.iter().map(|state| state.get().into()).collect())),
-        (Ok(_), state, Some([])) if state.is_none_or(|state| state.get() == "null") => {
+        (Ok(_), _, Some([])) if has_no_state => {
             Err(r#"the list "states" is empty: expected a state, or "wrong" with a reason"#.to_owned())
+        }
+        (Ok(_), _, None) if has_no_state && states.is_some_and(|states| states.get() != "null") => {
+            Err(r#"expected a list in "states""#.to_owned())
         }
         (Ok(_), Some(state), _) => Ok(Ok(vec![state.get().into()])),
         _ => {

@@ -58,7 +58,8 @@ fn a_completion_without_an_invocation_keeps_its_key() {
     let history = "{:process 0 :type :invoke :f :set :key 1 :value 7}\n{:process 0 :type :ok :f :set :key 1 :value 7}\n\
                    {:process 1 :type :ok :f :get :key 1 :value 7}\n";
     let Some(root) = &with_history(REGISTER, history) else { return };
-    run_in(root, CHECK, 0);
+    // In a group without the key, the read would be wrong.
+    assert_has(&run_in(root, CHECK, 2), &["line 3 has no invocation"]);
 }
 
 #[test]
@@ -128,10 +129,11 @@ fn the_history_of_a_test_gets_its_verdict() {
 fn an_operation_fits_if_one_of_its_states_leads_to_an_order() {
     let history = "0 :invoke :toss nil\n0 :ok :toss nil\n0 :invoke :get nil\n0 :ok :get 2\n";
     for (states, status, part) in [
-        ("[1, 2]", 0, "valid"),
+        ("[1, 2]", 0, "w.py: valid"),
         ("[1, 2], 'state': 0, 'wrong': ''", 0, "valid"),
         ("None, 'state': 2", 0, "valid"),
         ("[1, 3]", 1, "another value"),
+        ("{'a': 1}, 'state': None", 255, r#"expected a list in "states""#),
         ("[]", 255, r#"the list "states" is empty"#),
         ("list(range(3, 20_003))", 2, "reached its limit after 20,000 calls"),
     ] {

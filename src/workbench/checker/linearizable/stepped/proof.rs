@@ -62,22 +62,21 @@ impl Stuck {
         let kept = order.iter().enumerate().filter(|(_, link)| !needless.contains(&link.operation.index));
         let (positions, links): (Vec<usize>, Vec<Link>) =
             kept.map(|(position, link)| (position, *link)).unzip();
-        let start = start_of_list(&links, wrong, steps);
+        let mut indeterminate = operations.to_vec();
+        indeterminate
+            .retain(|other| other.is_indeterminate && other.interval.invoked <= wrong.interval.completed);
+        let start = start_of_list(&links, wrong, &indeterminate, steps);
 
         let listed: Vec<_> = links[start..]
             .iter()
             .rev()
             .map(|link| Judged::known(link.operation, link.before, steps))
             .collect();
-        let indeterminate = operations.iter().rev().filter(|other| {
-            other.is_indeterminate
-                && other.interval.invoked <= wrong.interval.completed
-                && listed.iter().all(|listed| listed.operation != other.index)
-        });
+        indeterminate.retain(|other| listed.iter().all(|listed| listed.operation != other.index));
         Self {
             wrong: Judged::of(dead_end, steps),
             earlier: if start == 0 { 0 } else { positions[start] },
-            indeterminate: indeterminate.map(|other| other.index).collect(),
+            indeterminate: indeterminate.iter().rev().map(|other| other.index).collect(),
             listed,
         }
     }
@@ -114,8 +113,13 @@ fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>)
 
 /// Returns the position of the first listed operation.
 ///
-/// The list must not be a legal history by itself, and no earlier operation may overlap with it.
-fn start_of_list(links: &[Link], wrong: Operation, steps: &mut Steps<'_>) -> usize {
+/// The list must not be a legal history, with or without the `indeterminate` operations. No earlier operation may overlap with it.
+fn start_of_list(
+    links: &[Link],
+    wrong: Operation,
+    indeterminate: &[Operation],
+    steps: &mut Steps<'_>,
+) -> usize {
     let earliest = links.len().saturating_sub(LISTED_MAX);
     let mut is_proof = |start: usize| {
         let (earlier, listed) = links.split_at(start);
@@ -124,9 +128,12 @@ fn start_of_list(links: &[Link], wrong: Operation, steps: &mut Steps<'_>) -> usi
             !other.is_indeterminate
                 && operations.iter().any(|listed| listed.interval.invoked <= other.interval.completed)
         };
+        let unlisted =
+            indeterminate.iter().filter(|other| operations.iter().all(|own| own.index != other.index));
+        let all: Vec<_> = operations.iter().chain(unlisted).copied().collect();
         listed.iter().filter(|link| link.before != link.after).count() >= CHANGES_MIN
             && !earlier.iter().any(|link| overlaps(link.operation))
-            && search(&operations, steps, TRIES_MAX).0 != Some(true)
+            && search(&all, steps, TRIES_MAX).0 != Some(true)
     };
     (earliest..links.len()).rev().find(|&start| is_proof(start)).unwrap_or(earliest)
 }

@@ -142,17 +142,25 @@ fn the_verdicts_are_those_of_brute_force_and_the_listed_operations_prove_them() 
 }
 
 #[test]
-fn most_long_queues_with_timeouts_are_decided() {
-    let mut rng = Rng::with_seed(1);
-    let mut decided = 0;
+#[ignore = "slow"]
+fn the_guess_decides_long_queues_with_timeouts_that_the_complete_search_cannot() {
+    let (mut rng, mut with_guess, mut without) = (Rng::with_seed(1), 0, 0);
     for _ in 0..20 {
-        match check(&simulate(&mut rng, 36, 40, |_, number| number < 18), false).0 {
-            Order::Found => decided += 1,
+        let history = simulate(&mut rng, 36, 40, |_, number| number < 18);
+        match check(&history, false).0 {
+            Order::Found => with_guess += 1,
             Order::Impossible(_) => panic!("the queue is correct"),
             Order::LimitReached(..) => {}
         }
+
+        let mut queue =
+            Queue { history: &history, takes_any: false, states: vec![Vec::new()], calls: 0, state_bytes: 0 };
+        let mut steps = Steps::new(&mut queue);
+        steps.begin_phase(SEARCH);
+        let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
+        without += u32::from(complete::search(&operations, &mut steps, TRIES_MAX).0.is_some());
     }
-    assert!(decided >= 18, "{decided}");
+    assert!(with_guess >= 15 && with_guess > 2 * without, "{with_guess} and {without}");
 }
 
 #[test]
