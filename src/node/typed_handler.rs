@@ -164,7 +164,7 @@ fn take_offer<H: TypedHandler>(
             run_request(envelope, cx, |request, cx| {
                 <H as TypedHandler>::on_request(
                     handler,
-                    body.take().expect("the offer has a body"),
+                    body.take().expect("the line has a body"),
                     request,
                     cx,
                 )

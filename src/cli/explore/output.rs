@@ -26,7 +26,9 @@ use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
+use crate::workbench::explore::search::{
+    EndedSeed, Findings, Observer, PREPARATION_SEED, References, Run, Seeds,
+};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{Report, origin, write_recordings};
 use crate::workbench::text::format::Seconds;
@@ -108,7 +110,7 @@ impl<'a> Output<'a> {
     /// Shows how far a test that takes long has come. `None` removes that text.
     pub(super) fn show_long_test(&self, world: Option<&World>) {
         let text = |world: &World| match world.settings().seed {
-            u64::MAX => format!("a test before the seeds is at {}; ", Seconds(world.now())),
+            PREPARATION_SEED => format!("a test before the seeds is at {}; ", Seconds(world.now())),
             seed => format!("seed {seed} is at {}; ", Seconds(world.now())),
         };
         self.progress.set_prefix(world.map(text).unwrap_or_default());
@@ -153,6 +155,7 @@ impl<'a> Output<'a> {
             let is_other = is_other || outcome.verdict != Status::Invalid || run.world.history().is_empty();
             self.has_other_failure.store(is_other, Ordering::Relaxed);
         }
+        // `--last` skips a repetition, so a typo in the node does not replace the last failure.
         outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
         outcome.reduced = matches!(size, Size::Reduced { .. });
         if let Size::Reduced { plan: Plan { seed_counts: Some(_), .. }, saved: Some(file), .. } = size {

@@ -86,24 +86,21 @@ impl Grader<'_> {
         if let Some(seeds) = graded.test.as_ref().and_then(|test| test.seeds.as_ref()) {
             self.progress.suspend(|| print_note(&format_args!("task {}: {seeds}", task.name)));
         }
+        // A mistake of the workload program ends the grade, and is no failure of the submission.
         if let Some(Mistake { problem, evidence }) = mistake {
             let problem = format!("{problem}, in a test of {}", submission.name);
             self.mistake.get_or_init(|| Mistake { problem, evidence });
             return graded;
         }
-        // A task without a program is not begun, and must not hide the failure of another task.
+        // `test --last` finds a failure by its report. The store has to record a failure without one.
         let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
-        if !has_own_report
-            && let Some(reason) = graded.reason()
-            && check_signal().is_ok()
-            && attempt.program_path().is_ok()
-        {
-            let args = self
-                .flags(&task.name)
-                .words()
-                .iter()
-                .map(|word| word.to_string_lossy().into_owned())
-                .collect();
+        // A task that is interrupted or has no program has not failed, and must not hide the failure of another task.
+        if has_own_report || check_signal().is_err() || attempt.program_path().is_err() {
+            return graded;
+        }
+        if let Some(reason) = graded.reason() {
+            let words = self.flags(&task.name).words();
+            let args = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
             let reason = reason.lines().next().unwrap_or_default().to_owned();
             record_task(&submission.store, &task.name, Repetition::Grade { args, reason });
         }

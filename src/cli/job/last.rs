@@ -22,19 +22,21 @@ use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::origin::Extent;
 
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
+///
+/// The job runs the plan of the report, or else its recorded flags. The flags of the command line win over both.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
     let (report, task) = newest_report(&args.output.store.path, line)?;
     let earlier = RecordedTest::new(Outcome::read(&report)?, &report);
     let mut recorded = earlier.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
-    let needs_flags = earlier.outcome.failure.is_some()
+    let lacks_whole_plan = earlier.outcome.failure.is_some()
         || earlier.outcome.is_shortened
         || !report.join("plan.json").exists();
-    if needs_flags {
+    if lacks_whole_plan {
         recorded = without_cut_plan(recorded, line)?;
     }
-    let is_whole = needs_flags && !recorded.is_empty();
-    let test = if is_whole {
+    let runs_flags = lacks_whole_plan && !recorded.is_empty();
+    let mut repeated = if runs_flags {
         recorded.clone()
     } else {
         Flags::default().with("--plan", &report).chain(&recorded.only(&TASK_FLAGS)).chain(&task)
@@ -51,15 +53,16 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         given = given.without(&["-w"]);
     }
     // A report never selects a program.
-    let test = match test.workload_program() {
-        Some(_) if test.has("--plan") => test.without(&["-w"]),
-        Some(recorded) if !given.has("-w") => {
-            return Err(invalid(program::not_named(recorded.file_name().unwrap_or_default().display())));
+    if let Some(path) = repeated.workload_program() {
+        if repeated.has("--plan") {
+            repeated = repeated.without(&["-w"]);
+        } else if !given.has("-w") {
+            return Err(invalid(program::not_named(path.file_name().unwrap_or_default().display())));
         }
-        _ => test,
-    };
-    let test = test.filter(|flag| !given.has(&flag.name) || flag.name == "--node");
-    let mut job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
+    }
+    // A given `--node` can select a built-in node, so it does not replace the recorded names of nodes.
+    let flags = repeated.filter(|flag| !given.has(&flag.name) || flag.name == "--node").chain(&given);
+    let mut job = Job::new(flags.with_switch("--sim", was_virtual && !args.no_sim), line)?;
     // The plan and the seed are no change of the task, but the other flags of the test can be.
     if let Some(exercise) = &mut job.task {
         exercise.changes = task::changes(&exercise.task, &recorded, line)?;
@@ -83,7 +86,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         }
     }
 
-    let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
+    let whole = if runs_flags && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
 }
@@ -97,6 +100,7 @@ pub(in crate::cli) fn repeats(report: &Path, store: &Store, line: &CommandLine<'
     if line.typed == ["test", "--last"] {
         return true;
     }
+    // `Err` rejects a report of a newer format, as `--last` does.
     matches!(Failure::newest(&store.path, Err), Ok(Some(Failure::Test(newest))) if newest == report)
 }
 

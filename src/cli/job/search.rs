@@ -240,17 +240,20 @@ impl Search {
         Ok(Plan::new(load.workload.0, fixed, None))
     }
 
+    /// Returns the settings that each seed draws. A flag fixes its setting.
     fn drawn(&self, driver: Driver, given: &Flags) -> Drawn {
         let load = &self.args.job.load;
         Drawn {
             nodes: !self.args.has_fixed_nodes(),
             workers: load.concurrency.is_none(),
             rate: load.rate.is_none(),
-            // The usual solution of an exercise makes more calls than a long latency allows.
+            // The usual solution of an exercise makes more calls than a long latency allows. `--latency-dist` asks for one anyway.
             latency: load.latency.is_none() && (self.task.is_none() || load.latency_dist.is_some()),
+            // The kinds of faults are in the fixed settings, and each seed takes some of them.
             faults: &[],
             subset_of_faults: true,
             pace: load.nemesis_interval.is_none(),
+            // Real time is too slow for long tests, and a short test could end before a `--fault`.
             time_limit: load.time_limit.is_none() && driver != Driver::RealTime && load.fault.is_empty(),
             pause_after_init: true,
             long_logs: load.workload.0.name() == "kafka" && !given.has("--max-writes-per-key"),
@@ -259,6 +262,7 @@ impl Search {
                 && !given.has("--nemesis")
                 && !given.has("--fault")
                 && driver.can_inject(Fault::Stall),
+            // Only traced processes have sockets, and read several messages at once.
             quick_set_up: driver == Driver::Traced,
             joins: driver == Driver::Traced,
             behaviour: Behaviour::UNKNOWN,

@@ -77,7 +77,7 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
     for job in jobs {
         let exercise = match &job.task {
             Some(exercise) if !runner.args.task.is_empty() => exercise,
-            // A plan or a grade can also name a task, but then the job is only one of its tests.
+            // A plan, `--last` or `--rules` can also name a task, but then the job is only one of its tests.
             _ => return run_one(runner, job),
         };
         let task = &exercise.task;

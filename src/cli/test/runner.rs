@@ -180,6 +180,7 @@ impl<'a> Runner<'a> {
                 |ran| drop(ran.and_then(|(_, test)| fs::remove_dir_all(test.folder))),
             );
         });
+        // `current` can link to the deleted folder of a later test.
         if let Some(folder) = last {
             store.announce(&folder);
         }
@@ -227,6 +228,7 @@ impl<'a> Runner<'a> {
         let has_own_gap = gaps.iter().any(|gap| gap.is_of_run() && !self.so_far.printed_gaps.contains(gap));
         self.so_far.printed_gaps.extend(gaps.clone());
         if self.is_quiet() && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
+            // Only the first test that has notes prints them.
             self.so_far.has_printed_notes =
                 self.so_far.has_printed_notes || self.show_notes(&ended.outcome)?;
             self.show(&ended.outcome.seeds.iter().collect())?;
@@ -239,6 +241,10 @@ impl<'a> Runner<'a> {
         self.conclude(job, ended)
     }
 
+    /// Completes the outcome of a test, and writes its report.
+    ///
+    /// Each step can only lower the result: the checkers give the verdict, a signal makes the test incomplete, a valid test
+    /// can fail its task, and a passed one gets its gaps.
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let (number, seed) = (test.number(), test.plan.settings.seed);
         let PendingTest { job, plan, folder, command, .. } = test;
@@ -374,6 +380,7 @@ impl<'a> Runner<'a> {
                 print_note(&"only one plan has passed: search again for other failures");
             }
         }
+        // A crash makes the test invalid, but has exit status 255, as in Maelstrom.
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
     }
 
@@ -382,10 +389,11 @@ impl<'a> Runner<'a> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
-        let is_qualified = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
+        // Some gaps replace the line of a success. With `--strict` or on a terminal, all do.
+        let is_replaced = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
             || (!outcome.gaps.is_empty() && (self.args.output.strict || self.screen().is_some()));
-        // A task can require more than a valid test, and has its own last line. A gap must not be followed by a success.
-        if job.task.is_none() && !is_qualified {
+        // A task can require more than a valid test, and has its own last line.
+        if job.task.is_none() && !is_replaced {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }
         lines
@@ -434,7 +442,7 @@ impl<'a> Runner<'a> {
             } else {
                 text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
             }
-            // A grade prints the hint itself.
+            // Only a run of the exercise gets its hint.
             if !self.args.task.is_empty()
                 && let Some(hint) = exercise.task.hint_for(outcome)
             {

@@ -203,12 +203,8 @@ impl Flood {
 
         self.cost_of_timeout = Some(self.delays.sum());
         // Timeouts are usual after a fault. They matter only if the test lacks responses in the end.
-        if world
-            .faults()
-            .iter()
-            .filter(|fault| can_stop_nodes(fault))
-            .all(|fault| fault.to.is_some_and(|to| to + timeout < now))
-        {
+        let is_recent = |fault: &Window| fault.to.is_none_or(|to| to + timeout >= now);
+        if !world.faults().iter().any(|fault| can_stop_nodes(fault) && is_recent(fault)) {
             self.explain_missing_responses(world);
         }
     }
@@ -274,12 +270,12 @@ impl Flood {
     pub(super) fn next_time(&mut self, world: &mut World, now: Instant, due: Instant) -> Instant {
         self.check_errors(world);
         let client_messages = world.journal().clients.sent;
-        let has_served = mem::replace(&mut self.client_messages, client_messages) < client_messages;
+        let has_client_traffic = mem::replace(&mut self.client_messages, client_messages) < client_messages;
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         let has_fault =
             world.faults().iter().filter(|fault| can_stop_nodes(fault)).any(|fault| fault.to.is_none());
         let is_held = self.restless > HOLD_AFTER
-            && (world.is_over() || !(has_fault || has_served || world.awaits_response()));
+            && (world.is_over() || !(has_fault || has_client_traffic || world.awaits_response()));
 
         let (messages, wait) = (mem::take(&mut self.uncharged), due - now);
         let delay = self.cost.charge(if is_held { 0 } else { messages }, wait);

@@ -174,8 +174,10 @@ pub struct SearchOptions {
 }
 
 impl SearchOptions {
-    /// Whether a search has drawn the test. Released programs and plans state that only with this field.
-    pub(crate) const fn is_from_search(&self) -> bool {
+    /// Whether a search in virtual time, with a limited rate, has drawn the test.
+    ///
+    /// Released programs and plans state that only with `requires_progress`.
+    pub(crate) const fn is_drawn_in_virtual_time(&self) -> bool {
         self.requires_progress
     }
 }

@@ -103,7 +103,7 @@ impl Behaviour {
 fn spread(counts: &[(&'static Scenario, u8)]) -> Vec<&'static Scenario> {
     let mut positions = Vec::new();
     for &(scenario, count) in counts {
-        positions.extend((0..count).map(|position| (f64::from(position) / f64::from(count), scenario)));
+        positions.extend((0..count).map(|index| (f64::from(index) / f64::from(count), scenario)));
     }
     positions.sort_by(|(one, _), (other, _)| one.total_cmp(other));
     positions.into_iter().map(|(_, scenario)| scenario).collect()
@@ -127,9 +127,9 @@ mod tests {
         let size = spread(&counts).len();
         for (first, step) in [(0, 1), (7 * size, 1), (3, size)] {
             let seeds = (first..).step_by(step).take(size);
-            let dealt = seeds.map(|seed| Behaviour::UNKNOWN.scenario(seed as u64, true));
+            let scenarios = seeds.map(|seed| Behaviour::UNKNOWN.scenario(seed as u64, true));
             for &(scenario, count) in &counts {
-                assert_eq!(dealt.clone().filter(|&other| other == scenario).count(), usize::from(count));
+                assert_eq!(scenarios.clone().filter(|&other| other == scenario).count(), usize::from(count));
             }
         }
     }

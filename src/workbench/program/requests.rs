@@ -87,8 +87,9 @@ impl Generator for Lists {
     /// Every second round has new requests, because a correct node can also refuse each repetition, such as that of a removal.
     fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
-        let earlier: Vec<_> =
-            self.last_requests.range((has_success, "")..).map(|(_, request)| request.clone()).collect();
+        // Failed requests are repeated only if none has succeeded.
+        let repeated = self.last_requests.iter().filter(|&(&(is_ok, _), _)| is_ok == has_success);
+        let earlier: Vec<_> = repeated.map(|(_, request)| request.clone()).collect();
         let count = self.probe_counts[worker];
         self.probe_counts[worker] += 1;
         let Some(round) = count.checked_div(earlier.len()) else { return self.next(worker, cx) };

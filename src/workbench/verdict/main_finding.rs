@@ -138,7 +138,7 @@ impl Results {
         Some(main)
     }
 
-    /// Lists the leading error on stderr with the others, if a duplicate explains the verdict without it.
+    /// Lists the main error on stderr with the others, if a duplicate explains the verdict without it.
     pub(super) fn demote_unrelated_error(&mut self) {
         if self.main_reason() == Some(&Reason::Anomaly)
             && self.why.first().is_some_and(|why| why.is_duplicate)

@@ -252,17 +252,18 @@ impl Judgement {
     ) -> Self {
         let mut verdict = finding.verdict();
         let mut notes = Vec::new();
+        // Only a recorded history has unknown faults. For a test, `Results` judges the evidence.
         if verdict == Verdict::Valid && faults.is_none() {
             let mut missing = order::missing(workload, settings, &names);
-            // The checker of a workload program has its own rules, which are the same in a test.
-            let has_own_rules = properties(workload).has_unknown_kinds;
-            if missing.is_none() && !has_own_rules {
+            // The rules of evidence depend on what each kind of operation does.
+            let has_known_kinds = !properties(workload).has_unknown_kinds;
+            if missing.is_none() && has_known_kinds {
                 missing = evidence::missing(history, workload);
             }
             if let Some(reason) = missing {
                 verdict = Verdict::Unknown;
                 notes.push(reason);
-            } else if !has_own_rules {
+            } else if has_known_kinds {
                 notes.extend(evidence::kinds_without_success(history, workload));
             }
         }
@@ -384,7 +385,8 @@ fn count_operations(
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
             // A search draws tests that end during the start of any node. Its longer tests show whether refusals end.
-            let is_refused_in_search = settings.search.is_from_search() && may_be_unready(invocation);
+            let is_refused_in_search =
+                settings.search.is_drawn_in_virtual_time() && may_be_unready(invocation);
             let may_be_starting = workload.may_need_a_leader() || is_refused_in_search;
             let elected = if may_be_starting { began + recovery } else { began };
             operation.excuse = excuse(invocation, elected, faults, recovery);

@@ -185,6 +185,7 @@ impl Observations {
     fn committed_offset(&mut self, history: &[Invocation]) {
         let assigns = history.iter().filter(|invocation| invocation.operation.f == "assign");
         let mut lists = assigns.filter_map(|assign| assign.answer()?.get("committed")).peekable();
+        // A node may list null, 0 or -1 for a log without a commit.
         let has_offset = |list: &Data| matches!(list, Data::Map(offsets) if offsets.iter().any(|(_, offset)| offset.as_int() > Some(0)));
         if lists.peek().is_some() {
             self.add(COMMITTED_OFFSET, lists.any(has_offset));

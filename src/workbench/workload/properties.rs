@@ -20,11 +20,11 @@ pub struct Properties {
     pub(crate) initial: Option<Initial>,
     /// Whether the checker copies the results of operations, which then take more memory.
     pub(crate) copies_results: bool,
-    /// Whether only the checker knows what a request does, and what its success means.
+    /// Whether the effect of each kind of request is unknown outside the checker.
     pub(crate) has_unknown_kinds: bool,
     /// Whether a correct node can refuse each request of one kind.
     pub(crate) may_refuse_a_kind: bool,
-    /// Whether nothing says if the nodes elect a leader.
+    /// Whether it is unknown if the nodes elect a leader.
     pub(crate) has_unknown_roles: bool,
     /// Whether a request can name a node, for example to remove it from its cluster.
     pub(crate) may_name_nodes: bool,

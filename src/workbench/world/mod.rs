@@ -551,10 +551,13 @@ impl Plan {
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
-        // Released versions can read a plan without these fields.
+        // These settings need a newer format of plans. So the plan has them only if they have changed the test.
         settings.search.requires_write &= world.depends_on_last_writes();
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
-        let origin = Origin { writer: writer_of_file(settings.search.is_from_search()), ..Origin::default() };
+        let origin = Origin {
+            writer: writer_of_file(settings.search.is_drawn_in_virtual_time()),
+            ..Origin::default()
+        };
         Self { workload: world.workload(), settings, operations: None, origin, seed_counts: None }
     }
 }

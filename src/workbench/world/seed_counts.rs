@@ -13,7 +13,7 @@ const MARGIN: u32 = 2;
 
 /// The field `seeds` of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object with the field `needed`")]
 pub(crate) struct SeedCounts {
     /// The number of seeds to run, from the plan's own seed on.
     pub(crate) needed: u32,

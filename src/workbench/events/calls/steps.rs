@@ -219,7 +219,7 @@ impl<'a> Messages<'a> {
     fn last_write(&self, response: usize, reader: usize) -> Option<String> {
         let position =
             self.exchanges.binary_search_by_key(&response, |exchange| exchange.response.index()).ok()?;
-        let read = Some(&self.exchanges[position]).filter(|read| read.effect == Effect::Read)?;
+        let read @ Exchange { effect: Effect::Read, .. } = &self.exchanges[position] else { return None };
         let mut earlier = self.exchanges[..position].iter();
         let Some(write) = earlier.rfind(|write| write.is_change() && write.place() == read.place()) else {
             return Some("  last write: none".to_owned());
@@ -245,6 +245,7 @@ impl<'a> Messages<'a> {
 
     /// Returns the messages without an owner that a node sent while it worked for the operation.
     fn unassigned(&self, shown: &[Shown], end: Instant) -> Vec<usize> {
+        // A node works from the arrival of its first request until its last response.
         let mut spans = BTreeMap::new();
         for &Shown { message, .. } in shown {
             if self.index.is_call(message)
@@ -256,24 +257,22 @@ impl<'a> Messages<'a> {
                 (*from, *to) = (arrived.min(*from), responded.max(*to));
             }
         }
-        // A call without `await` ends after the response, and its task goes on from there.
-        for result in
-            shown.iter().filter(|shown| shown.call.is_some()).map(|shown| &self.entries[shown.message])
-        {
-            if let (Some((_, to)), Some(arrived)) = (spans.get_mut(&result.dest), result.arrival()) {
+        // A node that does not await a call gets its result after it has responded, and then works again.
+        for response in shown.iter().filter(|shown| shown.call.is_some()) {
+            let entry = &self.entries[response.message];
+            if let (Some((_, to)), Some(arrived)) = (spans.get_mut(&entry.dest), entry.arrival()) {
                 *to = arrived.max(*to);
             }
         }
-        let unassigned = self.entries.iter().enumerate().filter(|&(message, _)| {
-            self.index.owner(message).is_none() && self.index.header(message).in_reply_to.is_none()
-        });
-        unassigned
-            .filter(|&(message, entry)| {
-                let span = spans.get(&entry.src);
-                span.is_some_and(|&(from, to)| self.index.sent(message) > Some(from) && entry.sent <= to)
-            })
-            .map(|(message, _)| message)
-            .collect()
+        let is_unassigned = |&message: &usize| {
+            let entry = &self.entries[message];
+            let Some(&(from, to)) = spans.get(&entry.src) else { return false };
+            let is_in_span = self.index.sent(message) > Some(from) && entry.sent <= to;
+            is_in_span
+                && self.index.owner(message).is_none()
+                && self.index.header(message).in_reply_to.is_none()
+        };
+        (0..self.entries.len()).filter(is_unassigned).collect()
     }
 
     /// Formats a body as `cas key="sum" from=1 to=2`.

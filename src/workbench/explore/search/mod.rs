@@ -219,7 +219,7 @@ impl<'a, O: Observer> Search<'a, O> {
         if self.runner.is_stopped() {
             return;
         }
-        // Copies can have been given up during this test. If they have disturbed it, it runs again with new starts.
+        // Another seed's test can have changed what this one sees. Then this seed runs again, with a start of its own.
         let has_old_start = self.plan(seed).settings.search.start_seed != plan.settings.search.start_seed;
         if has_old_start && self.runner.sharing.is_disturbed(seed) {
             return self.run_seed(seed);
@@ -262,6 +262,7 @@ impl<'a, O: Observer> Search<'a, O> {
             difference(&swarm, plan.settings.seed, |world| self.runner.drive(world, start.replace(second)))
         };
         if self.runner.can_copy(&plan.settings) {
+            // Equal runs end the check. A difference can come from the copy, so two new starts must confirm it.
             compare(Start::Copied)?;
             self.runner.end_copies(COPY_DIFFERS);
         }

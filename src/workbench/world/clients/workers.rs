@@ -67,6 +67,7 @@ impl Clients {
             }
             planned = script.start(worker, now);
             if planned.is_none() {
+                // A worker starts no operation in the microsecond in which its last one ended.
                 if script.is_due(worker) {
                     schedule_worker(cluster, worker);
                 }
@@ -126,6 +127,7 @@ impl Clients {
             error,
         });
 
+        // The last writes are not in the checked history, so no event may refer to them.
         if self.phase != Phase::Writing {
             cluster.journal.events.invoke(cluster.now, invocation);
         }
