@@ -167,6 +167,7 @@ pub(super) fn save(
         return None;
     }
     let measurement = |time| Measurement::new(runner, failure, args.jobs(), time);
+    // A saved plan serves for long, so its choice gets more time than the seeds of a report.
     let half = Duration::from(args.shrink) / 2;
 
     // The bar of the search has ended.

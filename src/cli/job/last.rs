@@ -93,10 +93,11 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
 
 /// Whether `test --last` without further flags repeats the test of a report, with the same nodes.
 pub(in crate::cli) fn repeats(report: &Path, store: &Store, line: &CommandLine<'_>) -> bool {
+    // Without flags, only the project file can name the nodes.
     if !line.project.selects_nodes {
         return false;
     }
-    // The report of a repetition does not become the last failure.
+    // This command will repeat the same failure again, although its own report does not become the last one.
     if line.typed == ["test", "--last"] {
         return true;
     }

@@ -204,6 +204,7 @@ impl Search {
         Ok(gap_of_task(last, &last.flags(line)?, program, line)?.or_else(of_plan))
     }
 
+    /// Returns the settings that all seeds have in common.
     fn fixed(&self, driver: Driver) -> io::Result<Plan> {
         let args = &self.args;
         let load = &args.job.load;
@@ -214,6 +215,7 @@ impl Search {
         let mut fixed = args.job.settings(driver)?;
         // Probes alone must not make a test without operations valid.
         fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
+        // A later write of a register can hide a lost one. So some keys get only one write, and final reads check them.
         fixed.search.keeps_evidence =
             fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;

@@ -86,11 +86,12 @@ impl<'a> Job<'a> {
             TestSource::Flags | TestSource::Exercise => None,
         };
         // Without its task, the plan would pass although nothing has changed.
-        let mut recorded = None;
-        if let Some(task) = planned.as_ref().and_then(|plan| plan.origin.failed_task.as_ref())
-            && flags.only(&TASK_FLAGS).is_empty()
-        {
-            flags = flags.chain(&recorded.insert(flags_of_test(&task.flags, line)?).only(&TASK_FLAGS));
+        let recorded_flags = match planned.as_ref().and_then(|plan| plan.origin.failed_task.as_ref()) {
+            Some(failed) if flags.only(&TASK_FLAGS).is_empty() => Some(flags_of_test(&failed.flags, line)?),
+            _ => None,
+        };
+        if let Some(recorded) = &recorded_flags {
+            flags = flags.chain(&recorded.only(&TASK_FLAGS));
         }
 
         let task = task::of(&flags)?;
@@ -111,8 +112,8 @@ impl<'a> Job<'a> {
             _ => args.test_count,
         };
         let mut task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
-        // The plan of a task's test is no change of that task.
-        if let (Some(exercise), Some(recorded)) = (&mut task, recorded) {
+        // `--plan` would count as a change of the task. So compare the task with the flags that produced the plan.
+        if let (Some(exercise), Some(recorded)) = (&mut task, recorded_flags) {
             exercise.changes = task::changes(&exercise.task, &recorded, line)?;
         }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
@@ -279,7 +280,7 @@ fn overlap_handlers(plan: &mut Plan, program: &Program<'_>) {
 
     let settings = &mut plan.settings;
     settings.search.joins_messages = true;
-    // A commit follows the response to its poll at once, so no other operation can join it.
+    // A commit follows the response to its poll at once, so it never arrives with another request. During a stall, it can.
     if plan.workload.name() == "kafka" && program.has_race_detector() == Some(true) {
         let action = Action::Stall(STALL_MAX, settings.node_numbers().collect());
         settings.planned_faults.push(PlannedFault { action, at: Duration::ZERO, lasts: Some(STALLS_END) });

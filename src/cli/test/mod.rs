@@ -52,7 +52,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
         print(format!("{}\n", Outcome::of_mistake(mistake).json()).as_bytes())?;
     }
 
-    // The files are also written after an error.
+    // The files are also written after an error. A grade cleans its store itself, after its last test.
     if args.graded.is_none() {
         clean::finish(&store, args.output.store_limit, plan.as_deref());
     }

@@ -303,17 +303,19 @@ impl<'a> Runner<'a> {
                 outcome.lines.hide_choices_of_plan(&results);
             }
         } else {
-            // A failure has no gaps, but a later pass of `test --last` has this one.
+            // Only a pass has gaps. The report stores `gap_of_last` for a later pass of `test --last`.
             outcome.gaps = Gaps::default();
             outcome.gap_of_last.clone_from(&job.gap_of_last);
         }
 
+        // Each file is written, also after an error in an earlier one. The first error counts.
         let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
         let written = recorded.and(report.write_in_store(&folder, &outcome));
         if written.is_ok() {
             self.store.publish(&folder);
             self.args.output.browser.offer(outcome.task_verdict(), &folder.join("index.html"));
         }
+        // Maelstrom gives no verdict for a node that exits or does not start, so both get its status for an error.
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
         let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
         Ended { outcome, folder, written, has_crashed }

@@ -180,10 +180,11 @@ impl Flood {
 
     /// Ends a test that lacks responses, if a loop or the cost of messages can be the cause.
     pub(super) fn explain_missing_responses(&mut self, world: &mut World) {
+        // The finding names the types of the loop, so it needs enough messages after the sampling has begun.
         if let Some((&node, _)) = self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER) {
             return self.fail_for_loop(world, node);
         }
-        // A missing response to `init` is a failure of the world, and no timeout of a client.
+        // `check_timeouts` covers only clients. A missing response to `init` is a failure of the world instead.
         if world.failure().is_some() && self.delays.sum() >= world.client_timeout() / BLAMED_PART {
             self.cost_of_timeout = Some(self.delays.sum());
         }

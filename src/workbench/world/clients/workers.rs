@@ -166,6 +166,7 @@ impl Clients {
             let earliest = self.refused.entry(ended.operation.f).or_insert(Instant::END);
             *earliest = ended.interval.invoked.min(*earliest);
         }
+        // As in `invoke`, the last writes get no event.
         if self.phase != Phase::Writing {
             cluster.journal.events.complete(cluster.now, invocation);
         }
