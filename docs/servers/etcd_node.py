@@ -84,10 +84,13 @@ def encode(value: object) -> str:
     return b64encode(json.dumps(value).encode()).decode()
 
 
-def call(address: str, method: str, body: Body) -> Body:
+def call(address: str, method: str, body: Body, api: str = "v3") -> Body:
     with closing(HTTPConnection(address, CLIENT_PORT, timeout=0.9)) as server:
-        server.request("POST", f"/v3/{method}", json.dumps(body).encode())
+        server.request("POST", f"/{api}/{method}", json.dumps(body).encode())
         response = server.getresponse()
+        # etcd 3.3 has the same API under another path.
+        if response.status == 404 and api == "v3":
+            return call(address, method, body, "v3beta")
         result: Body = json.load(response)
     if response.status != 200:
         raise RuntimeError(result)
