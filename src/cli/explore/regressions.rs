@@ -167,7 +167,6 @@ pub(super) fn save(
         return None;
     }
     let measurement = |time| Measurement::new(runner, failure, args.jobs(), time);
-    // A saved plan serves for long, so its choice gets more time than the seeds of a report.
     let half = Duration::from(args.shrink) / 2;
 
     // The bar of the search has ended.
@@ -176,6 +175,7 @@ pub(super) fn save(
         .set_message(format!("seed {} fails; trying its plan with other seeds", failure.plan.settings.seed));
     let choice = with_progress_lines(progress, || {
         if args.regressions.is_some() {
+            // A saved plan is used for a long time, so its choice gets more time than the seeds of a report.
             return Some(measurement(half.max(CHOICE_TIME)).choose(reduced, world));
         }
         // `test --last` runs the plan of the report.

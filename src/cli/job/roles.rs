@@ -37,7 +37,7 @@ const ROWS: &[(&str, &[Role])] = &[
     ("--regressions", &[OneValue, OneShard]),
     ("--bin", &[KeyOfGrade, OneValue]),
     ("--submissions", &[NoKey, OneValue]),
-    // Of equally near keys, an error suggests the last one.
+    // This order matters: of equally similar keys in `messenger.toml`, an error suggests the last one.
     ("--sim", &[KeyOfGrade]),
     ("--hosts", &[KeyOfGrade]),
     ("--isolate", &[KeyOfGrade]),

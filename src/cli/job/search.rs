@@ -264,7 +264,7 @@ impl Search {
                 && !given.has("--nemesis")
                 && !given.has("--fault")
                 && driver.can_inject(Fault::Stall),
-            // Only traced processes have sockets, and read several messages at once.
+            // Only the tracer can delay sockets, and let a process read several messages at once.
             quick_set_up: driver == Driver::Traced,
             joins: driver == Driver::Traced,
             behaviour: Behaviour::UNKNOWN,

@@ -243,8 +243,8 @@ impl<'a> Runner<'a> {
 
     /// Completes the outcome of a test, and writes its report.
     ///
-    /// Each step can only lower the result: the checkers give the verdict, a signal makes the test incomplete, a valid test
-    /// can fail its task, and a passed one gets its gaps.
+    /// The checkers give the verdict. A signal or a failed replay makes a valid test incomplete. A valid test can still
+    /// fail its task, and only a passed one gets gaps.
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let (number, seed) = (test.number(), test.plan.settings.seed);
         let PendingTest { job, plan, folder, command, .. } = test;
@@ -444,7 +444,7 @@ impl<'a> Runner<'a> {
             } else {
                 text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
             }
-            // Only a run of the exercise gets its hint.
+            // Only a test with `--task` prints the hint.
             if !self.args.task.is_empty()
                 && let Some(hint) = exercise.task.hint_for(outcome)
             {

@@ -114,6 +114,7 @@ fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>)
 /// Returns the position of the first listed operation.
 ///
 /// The list must not be a legal history, with or without the `indeterminate` operations. No earlier operation may overlap with it.
+/// A search that reaches its limit counts as a proof, so the smaller one comes first.
 fn start_of_list(
     links: &[Link],
     wrong: Operation,
@@ -133,6 +134,7 @@ fn start_of_list(
         let all: Vec<_> = operations.iter().chain(unlisted).copied().collect();
         listed.iter().filter(|link| link.before != link.after).count() >= CHANGES_MIN
             && !earlier.iter().any(|link| overlaps(link.operation))
+            && search(&operations, steps, TRIES_MAX).0 != Some(true)
             && search(&all, steps, TRIES_MAX).0 != Some(true)
     };
     (earliest..links.len()).rev().find(|&start| is_proof(start)).unwrap_or(earliest)
