@@ -94,8 +94,9 @@ pub(super) struct Flood {
     /// The number of operations at the beginning of each recent instant, the oldest first.
     operations: [usize; RECENT_INSTANTS],
     loops: BTreeMap<usize, Loop>,
-    /// The number of all messages, and of the sampled ones for each node and type.
+    /// The number of all messages.
     total: usize,
+    /// The number of sampled messages by sender and type. A failure names the most frequent pair.
     sample: BTreeMap<(usize, String), usize>,
 }
 
@@ -147,6 +148,7 @@ impl Flood {
         }
     }
 
+    /// Whether messages are sampled: there are many of them, or their cost has recently delayed the clock.
     fn is_suspicious(&self) -> bool {
         self.messages.max(self.restless) > SAMPLE_AFTER
             || self.delays.sum() > Duration::ZERO
@@ -180,11 +182,13 @@ impl Flood {
 
     /// Ends a test that lacks responses, if a loop or the cost of messages can be the cause.
     pub(super) fn explain_missing_responses(&mut self, world: &mut World) {
-        // The finding names the types of the loop, so it needs enough messages after the sampling has begun.
+        // The failure names the loop's most frequent message type. Sampling may begin only after
+        // `SAMPLE_AFTER` messages, so the loop has to be well beyond that number.
         if let Some((&node, _)) = self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER) {
             return self.fail_for_loop(world, node);
         }
-        // `check_timeouts` covers only clients. A missing response to `init` is a failure of the world instead.
+        // A timeout of `init` or of the setup request ends the test with a failure. `check_timeouts` sees
+        // only the timeouts of operations, so it has not recorded the cost of that timeout.
         if world.failure().is_some() && self.delays.sum() >= world.client_timeout() / BLAMED_PART {
             self.cost_of_timeout = Some(self.delays.sum());
         }
@@ -222,6 +226,7 @@ impl Flood {
         }
     }
 
+    /// Records the cost of messages during refused operations, if it can have exceeded a node's deadline.
     fn check_errors(&mut self, world: &mut World) {
         for (kind, invoked) in world.take_refused() {
             if !self.costs_of_errors.contains_key(kind) && self.delays.since(invoked) >= DEADLINE_MIN {
@@ -288,6 +293,7 @@ impl Flood {
         let has_local_latency = world.settings().latency.spread == Distribution::Local;
         let network = &mut world.network().network;
         let has_message_in_transit = has_local_latency && network.last_due > now;
+        // All nodes wait for a later time, so the exchange of messages has ended.
         if delay == Duration::ZERO && wait > LATENCY_MIN && !has_message_in_transit {
             (self.restless, self.held_steps) = (0, 0);
         } else if is_held {
@@ -304,11 +310,14 @@ impl Flood {
         next
     }
 
+    /// Starts to count the messages of a new instant. `operations` is the length of the history.
     fn begin_instant(&mut self, at: Instant, operations: usize) {
         self.instant = at;
         self.messages = 0;
         self.operations.rotate_left(1);
         self.operations[RECENT_INSTANTS - 1] = operations;
+        // A failure takes its node and message type from `sample`. Keep the sample while the flood lasts,
+        // and after a cost is recorded: `fail_for_cost` may report that cost only at the end of the test.
         if !self.is_suspicious() && self.cost_of_timeout.is_none() && self.costs_of_errors.is_empty() {
             self.sample.clear();
         }

@@ -536,6 +536,7 @@ impl Plan {
         Self::without_operations(world).write_with(Some(&mut planned_operations(world)), out)
     }
 
+    /// Returns the plan of a test without its operations. All faults that occurred become planned faults.
     fn without_operations(world: &World) -> Self {
         let started = world.started();
         let ended = started + world.run_time();
@@ -562,6 +563,7 @@ impl Plan {
     }
 }
 
+/// Returns the operations for a plan. It omits the final phase and probes, which each test generates.
 fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
     let invocations = world
         .history()
@@ -570,7 +572,7 @@ fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
         .filter(|(_, invocation)| !invocation.is_final && !invocation.is_probe);
     invocations.map(|(index, invocation)| PlannedOperation {
         at: invocation.interval.invoked - world.started(),
-        // Each new process of a worker has the number of the last process plus the number of workers.
+        // Worker `w` has the processes `w`, `w + workers`, `w + 2 * workers` and so on.
         worker: invocation.process % world.settings().workers,
         operation: world.clients.operations.templates.get(&index).unwrap_or(&invocation.operation).clone(),
     })

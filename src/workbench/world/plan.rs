@@ -114,7 +114,7 @@ impl Plan {
         self.seed_counts.map_or(1, |seed_counts| seed_counts.needed.into())
     }
 
-    /// Whether the file says more than the recording of a test does.
+    /// Whether the file has `origin` or `seeds`, which need version 5 of the format.
     pub(crate) fn needs_version_5(&self) -> bool {
         self.origin.is_stated() || self.seed_counts.is_some()
     }
@@ -197,7 +197,7 @@ impl Plan {
             ("zipf_writes", json!(settings.transactions.zipf_writes)),
             ("consistency_models", json!(models.join(","))),
         ];
-        // Released versions refuse these members, so only a plan that needs them has them.
+        // Older releases reject unknown fields, so each later field is written only if the plan needs it.
         if settings.recovery != Settings::default().recovery {
             members.push(("recovery", json!(text(settings.recovery))));
         }
@@ -291,7 +291,10 @@ impl Plan {
             .map_err(|error| invalid_plan(format!("require: {error}")))?;
         let rows = file.operations.take();
         let origin = Origin {
+            // The file does not name its writer, but only a search sets `requires_progress`.
             writer: writer_of_file(file.requires_progress),
+            // An `origin` in the file, even a default one, takes precedence over what the report suggests.
+            // This flag also keeps the field when the plan is written again.
             overrides_report: file.origin.is_some(),
             ..file.origin.take().unwrap_or_default()
         };
@@ -312,7 +315,7 @@ impl Plan {
     }
 }
 
-/// In each version of the format, the field `requires_progress` marks the plan of a search.
+/// Returns the writer of a plan. In all versions of the format, only a search sets `requires_progress`.
 pub(super) const fn writer_of_file(requires_progress: bool) -> Writer {
     if requires_progress { Writer::Search } else { Writer::Other }
 }

@@ -297,6 +297,7 @@ impl Clients {
 
     fn open_client(&mut self, cluster: &mut Cluster, role: Role) -> usize {
         let number = cluster.open_client();
+        // The cluster opens the clients for `init` itself, so their numbers have no entry yet.
         self.roles.resize(number, Role::Init);
         self.roles.push(role);
         number
@@ -336,7 +337,8 @@ impl Clients {
         }
 
         self.phase = Phase::Running;
-        // The pause is a part of the test, so it does not change the times of faults and planned operations.
+        // Faults and planned operations are timed from `started`. It excludes the pause after `init` from
+        // the startup time, so that the pause does not shift them.
         self.started =
             Instant::START + (cluster.now - Instant::START - self.settings.search.pause_after_init);
         cluster.schedule(cluster.now.max(self.started + self.settings.time_limit), ClientEvent::TimeLimit);

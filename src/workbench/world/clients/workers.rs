@@ -32,7 +32,8 @@ impl Clients {
             Free::NoWorker => {}
             Free::NextTick => schedule_operation(cluster),
             Free::Worker(worker) => {
-                // A client of a dead node waits for its timeout, so the restarted node would get few requests.
+                // Skip the operation if the node is dead. Its client would wait for the timeout, so the node
+                // would get few requests after its restart.
                 if self.settings.search.varies_faults && cluster.nodes[self.workers[worker].node].is_dead {
                     self.schedule.release(worker, cluster.now);
                 } else if self.settings.search.joins_messages {
@@ -84,7 +85,8 @@ impl Clients {
         let mut cx = GeneratorContext { rng, now, process: self.workers[worker].process };
         let operation = match planned {
             Some(planned) if self.workload.properties().has_pure_generator => planned,
-            // Any other generator runs even for planned operations, because its state determines the final phase.
+            // The final phase can depend on the generator's state, such as the keys that it has used. So a
+            // generator that is not pure also runs for a planned operation, and its result is discarded.
             _ => {
                 let generated = generator.next(worker, &mut cx);
                 planned.unwrap_or(generated)
@@ -99,7 +101,9 @@ impl Clients {
         let Operations { history, unfinished, templates, received, .. } = &mut self.operations;
         let invocation = history.len();
 
-        let mut obstacle = None;
+        // If the workload is a user's program, fill each `"$field"` from earlier responses. `templates`
+        // keeps the unfilled operation for the plan. An operation that cannot be filled fails unsent.
+        let mut fill_error = None;
         if let Some(program) = self.program {
             if program.has_ended() {
                 self.phase = Phase::Done;
@@ -108,10 +112,10 @@ impl Clients {
             match received.fill(&operation, process, history) {
                 Ok(None) => {}
                 Ok(Some(filled)) => drop(templates.insert(invocation, mem::replace(&mut operation, filled))),
-                Err(reason) => obstacle = Some(reason),
+                Err(reason) => fill_error = Some(reason),
             }
         }
-        let (step, error) = match obstacle {
+        let (step, error) = match fill_error {
             None => (client.begin(&operation, &mut self.request_body), None),
             Some(reason) => (Step::Done(Outcome::Fail(reason)), Some(ErrorKind::NotSent)),
         };
@@ -151,7 +155,7 @@ impl Clients {
         }
     }
 
-    /// Ends the operation of a worker.
+    /// Records the outcome of a worker's operation and schedules the worker's next step.
     pub(super) fn complete(
         &mut self,
         cluster: &mut Cluster,
@@ -162,14 +166,17 @@ impl Clients {
         let is_indeterminate = outcome.completion() == Completion::Info;
         self.operations.complete(worker, invocation, outcome, cluster.now);
         let ended = &self.operations.history[invocation];
+        // The node responded with an error such as `timeout`. The driver checks whether the cost of
+        // messages in virtual time can have caused it. The earliest start covers the most cost.
         if matches!(ended.error, Some(ErrorKind::Code(_))) && !is_served(ended) {
             let earliest = self.refused.entry(ended.operation.f).or_insert(Instant::END);
             *earliest = ended.interval.invoked.min(*earliest);
         }
-        // As in `invoke`, the last writes get no event.
+        // The last writes are not in the checked history, so no event may refer to them.
         if self.phase != Phase::Writing {
             cluster.journal.events.complete(cluster.now, invocation);
         }
+        // An indeterminate operation can still take effect, and a process has only one open operation.
         if is_indeterminate {
             self.replace_client(cluster, worker);
         }
