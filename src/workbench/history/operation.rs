@@ -135,7 +135,9 @@ pub(crate) fn count_unsent(history: &[Invocation]) -> BTreeMap<&'static str, usi
     counts
 }
 
-/// Returns the last operation of each kind that a `"$field"` has always kept from being sent.
+/// Returns the kinds of which no request was sent, each with its last operation.
+///
+/// A request is not sent if a `"$field"` in it has no value.
 pub(crate) fn never_sent(history: &[Invocation]) -> BTreeMap<&'static str, &Invocation> {
     let unsent = history.iter().filter(|invocation| !invocation.was_sent());
     let mut kinds: BTreeMap<_, _> = unsent.map(|invocation| (invocation.operation.f, invocation)).collect();

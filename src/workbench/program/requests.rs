@@ -56,7 +56,8 @@ impl Lists {
 
     /// Returns the first request of an unused list. The refusal of a later request would say nothing about the node.
     fn new_probe(&mut self, cx: &mut GeneratorContext<'_>) -> Option<Operation> {
-        // In a plan, the index and the random numbers would otherwise be those of its first lists.
+        // The operations of a plan advance neither `index` nor `cx.rng`. Skip their indices and derive
+        // another seed, or the probe would repeat one of the plan's first lists.
         self.index = self.index.max(self.completed);
         let seed = Rng::with_seed(cx.rng.u64(..)).u32(..);
         self.new_list(seed).pop_front().filter(|request| !has_placeholder(request))
@@ -68,7 +69,7 @@ impl Generator for Lists {
         if self.rests[worker].is_empty() {
             self.rests[worker] = self.new_list(cx.rng.u32(..));
         }
-        // After a mistake of the program, the test ends before it sends this.
+        // The list is empty only after a mistake of the program. The test then ends before it sends this.
         self.rests[worker].pop_front().unwrap_or_else(|| Operation::new("", Data::Null))
     }
 
@@ -83,8 +84,10 @@ impl Generator for Lists {
         }
     }
 
-    /// The types take turns, because a node that works can refuse one of them for ever, such as that for a held lock.
-    /// Every second round has new requests, because a correct node can also refuse each repetition, such as that of a removal.
+    /// Repeats the last request of each type in turn, or returns a new request.
+    ///
+    /// A correct node can always refuse one type, such as a request for a held lock. It can also refuse each
+    /// repetition, such as a second removal, so every second round has new requests.
     fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
         // Failed requests are repeated only if none has succeeded.

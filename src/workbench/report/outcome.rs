@@ -253,7 +253,8 @@ impl Outcome {
             let outcome = serde_json::from_reader::<_, Self>(reader()?);
             let version = match &outcome {
                 Ok(outcome) => files::Version { version: outcome.version },
-                // The fields of a newer format can have other types.
+                // The fields of a newer format can have other types. Read only the version, so that such
+                // a file is not reported as damaged.
                 Err(_) => serde_json::from_reader(reader()?).unwrap_or_default(),
             };
             match version.error() {

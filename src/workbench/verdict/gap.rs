@@ -295,7 +295,8 @@ impl Gaps {
             gaps.add(Gap::NoRaceDetector);
         }
         gaps.extend(Self::of_settings(plan));
-        // A search reduces a crash at the start to a plan without operations. Nodes that start have passed it.
+        // An empty plan is no gap if its failure needs no operation: a search reduces a crash at the start
+        // to such a plan, and nodes that start show that the crash is fixed.
         if plan.operations.as_ref().is_some_and(Vec::is_empty) && plan.origin.needs_operation() {
             gaps.add(Gap::EmptyPlan);
         }
@@ -328,7 +329,9 @@ impl Gaps {
         }
     }
 
-    /// Whether a gap is among these, also as a recorded one, or from another test.
+    /// Whether one of these gaps has the same sentence as `gap`.
+    ///
+    /// With [`Rule::AnyTest`], the same variant is enough, because its description differs between tests.
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
         let sentence = gap.to_string();
         self.iter().any(|other| {

@@ -348,13 +348,15 @@ fn count_operations(
     faults: Option<&[Window]>,
 ) -> stats::Stats {
     let never_sent = never_sent(history);
-    let is_extra = |invocation: &Invocation| {
+    // Unsent operations count only if no request of their kind was sent: that kind then lacks a success.
+    let is_uncounted = |invocation: &Invocation| {
         invocation.is_probe
             || !(invocation.was_sent() || never_sent.contains_key(invocation.operation.f))
             || (invocation.is_final && reads_after_probes(workload, settings))
     };
-    let invocations =
-        history.iter().filter(|invocation| !is_extra(invocation) && workload.counts(invocation.operation.f));
+    let invocations = history
+        .iter()
+        .filter(|invocation| !is_uncounted(invocation) && workload.counts(invocation.operation.f));
     let mut operations: Vec<_> = invocations
         .clone()
         .map(|invocation| stats::CountedOperation {
@@ -367,7 +369,8 @@ fn count_operations(
         .collect();
     let mut stats = stats::check(&operations, settings.availability);
     if properties(workload).may_refuse_a_kind {
-        // Beside any success, a kind without one is only a gap.
+        // A correct node can refuse each request of one kind. So a kind without a success makes the verdict
+        // unknown only if no operation at all succeeded, or if no request of the kind was sent.
         stats.without_success.retain(|kind, verdict| {
             *verdict = Verdict::Unknown;
             stats.all.ok == 0 || never_sent.contains_key(&**kind)
@@ -384,7 +387,8 @@ fn count_operations(
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
-            // A search draws tests that end during the start of any node. Its longer tests show whether refusals end.
+            // A test of a search can end before a correct node is ready, so early refusals are excused.
+            // The longer tests of the search show whether the refusals end.
             let is_refused_in_search =
                 settings.search.is_drawn_in_virtual_time() && may_be_unready(invocation);
             let may_be_starting = workload.may_need_a_leader() || is_refused_in_search;
@@ -531,7 +535,7 @@ impl Results {
         let Judgement { verdict, finding, stats, mut notes, names, workload, wrong_refusal, .. } = judgement;
         notes.extend(world.left_out());
         if !world.refused_writes().is_empty() {
-            // The history lacks these writes.
+            // The test sent writes at its end, which the history lacks. The note would deny them.
             notes.retain(|note| unobserved_effect(note).as_deref() != Some(observed::A_WRITE));
         }
 
@@ -621,8 +625,9 @@ impl Results {
             return Vec::from_iter(why::failed(world, self.call_index(world), failure, &self.names));
         }
 
-        // The rules assume the requests of built-in workloads. For a program, a success can report a refusal.
-        let shown = if properties(world.workload()).has_unknown_kinds {
+        // The rules that explain a wrong operation assume that `ok` means that it took effect. With a
+        // workload program, an `ok` response can be a refusal, so these rules get no operations.
+        let wrong_operations = if properties(world.workload()).has_unknown_kinds {
             Vec::new()
         } else {
             self.finding.first_witnesses(world.history())
@@ -630,7 +635,7 @@ impl Results {
         let symptoms = Symptoms {
             unresponsive: &self.silent.iter().map(|silent| (silent.node, silent.since)).collect::<Vec<_>>(),
             questions,
-            shown: &shown,
+            shown: &wrong_operations,
         };
         why::find_causes(world, self.call_index(world), symptoms, &self.names)
     }

@@ -82,7 +82,7 @@ impl Observations {
                 return self.observed.push(SHARED_KEY.to_owned());
             }
         }
-        // Requests without a key all work on the same data.
+        // If no request has a key, all clients use the same data, so no effect is missing.
         if !first_users.is_empty() {
             self.add_missing(SHARED_KEY, "");
         }
@@ -133,7 +133,8 @@ impl Observations {
 
         let mut writers = HashMap::new();
         let (mut is_foreign, mut is_remote) = (false, false);
-        // Most histories end the search within a few transactions. The second pass finds writers that began after their readers.
+        // Writers are collected during the loop, because it usually ends within a few transactions.
+        // The second pass finds writers that began after their readers.
         for (index, transaction) in transactions.clone().chain(transactions) {
             for access in accesses(transaction) {
                 match access {
@@ -156,6 +157,7 @@ impl Observations {
         if is_foreign && has_several_nodes {
             self.add(REMOTE_WRITE, is_remote);
         } else if has_several_nodes {
+            // No note: that of `FOREIGN_WRITE` implies this one.
             self.missing.push(REMOTE_WRITE.to_owned());
         }
     }

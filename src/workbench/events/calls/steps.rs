@@ -145,8 +145,10 @@ impl<'a> Messages<'a> {
         (format!("{src} {dest} {}", content(request)), self.fate(call, None), result, is_certain)
     }
 
-    /// Adds the responses to messages with their counts. A response has the place of its arrival, because its node goes on
-    /// from there.
+    /// Returns messages and their responses in the order of events. The input pairs are `(message, times)`.
+    ///
+    /// A response is ordered by its arrival, because the caller continues from there. A message from or to a
+    /// client has only one position, at the node.
     fn in_order(&self, messages: impl Iterator<Item = (usize, usize)>) -> Vec<Shown> {
         let mut shown = BTreeMap::new();
         let index = self.index;
@@ -208,11 +210,11 @@ impl<'a> Messages<'a> {
 
     /// Returns the type of the response that a node sent without waiting for the result of its call.
     fn earlier_response(&self, call: usize) -> Option<String> {
-        let own = self.index.response(self.index.owner(call)?.request)?;
+        let node_response = self.index.response(self.index.owner(call)?.request)?;
         let result = self.index.response(call)?;
-        let is_early = self.entries[own].src == self.entries[call].src
-            && self.index.sent(own) < self.index.arrived(result);
-        if is_early { Some(excerpt(&self.index.header(own).kind).to_string()) } else { None }
+        let is_early = self.entries[node_response].src == self.entries[call].src
+            && self.index.sent(node_response) < self.index.arrived(result);
+        if is_early { Some(excerpt(&self.index.header(node_response).kind).to_string()) } else { None }
     }
 
     /// For a service's response to a read, describes the last write to that key, unless the operation made it itself.
@@ -267,6 +269,8 @@ impl<'a> Messages<'a> {
         let is_unassigned = |&message: &usize| {
             let entry = &self.entries[message];
             let Some(&(from, to)) = spans.get(&entry.src) else { return false };
+            // `from` is a position among all events, which excludes messages sent at the same instant but
+            // before the request arrived. `to` is a time, as it can be `end`, which has no position.
             let is_in_span = self.index.sent(message) > Some(from) && entry.sent <= to;
             is_in_span
                 && self.index.owner(message).is_none()

@@ -133,7 +133,8 @@ pub(crate) fn search<O: Observer>(
     let search = Search { runner, seeds, options, observer, started, state };
     thread::scope(|scope| {
         let others: Vec<_> = (1..options.jobs).map(|_| scope.spawn(|| search.run_seeds())).collect();
-        // This thread has the nodes that the check has started.
+        // This thread runs seeds too, to reuse the nodes that `copy_check` has started on it: only the
+        // thread that traces a process can copy it.
         search.run_seeds();
         join_all(others);
     });
@@ -174,9 +175,9 @@ impl<'a, O: Observer> Search<'a, O> {
     fn take_indices(&self) -> Range<u64> {
         let Options { first_seed, shard, seeds_max, jobs, .. } = self.options;
         let next = &mut self.state().next;
-        let sharing = self.runner.sharing.rest_of_group(shard.seed(first_seed, *next)).div_ceil(shard.parts);
+        let in_group = self.runner.sharing.rest_of_group(shard.seed(first_seed, *next)).div_ceil(shard.parts);
         let first = *next;
-        *next += sharing.min(seeds_max.div_ceil(jobs as u64));
+        *next += in_group.min(seeds_max.div_ceil(jobs as u64));
         first..*next
     }
 
@@ -219,9 +220,11 @@ impl<'a, O: Observer> Search<'a, O> {
         if self.runner.is_stopped() {
             return;
         }
-        // Another seed's test can have changed what this one sees. Then this seed runs again, with a start of its own.
-        let has_old_start = self.plan(seed).settings.search.start_seed != plan.settings.search.start_seed;
-        if has_old_start && self.runner.sharing.is_disturbed(seed) {
+        // A test that uses the machine's sockets or files ends the groups (`Sharing::note_reach`), so
+        // `self.plan` then returns another start seed. If that was another seed's test, it can have
+        // disturbed this one, which runs again. Groups never resume, so this recurses at most once.
+        let has_stale_start = self.plan(seed).settings.search.start_seed != plan.settings.search.start_seed;
+        if has_stale_start && self.runner.sharing.is_disturbed(seed) {
             return self.run_seed(seed);
         }
 
@@ -234,7 +237,10 @@ impl<'a, O: Observer> Search<'a, O> {
         self.record(&plan, &run, difference);
     }
 
-    /// Runs a test. If copies fail, or belong to the sample, returns the same test with new starts.
+    /// Runs a test, with copies of started nodes if seeds share their starts.
+    ///
+    /// Copies can differ from new starts. So a failed or sampled test of copies runs again with new starts,
+    /// and the second run counts.
     fn run_confirmed(&self, plan: &Plan) -> Run {
         if !self.runner.sharing.has_groups() {
             return self.runner.run_anew(plan.clone());
@@ -242,7 +248,8 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let run = self.runner.run(plan.clone());
         let has_failed = run.results.verdict == Verdict::Invalid || run.world.failure().is_some();
-        // A second run would find the files that the first has left. The reduction still repeats a failure anew.
+        // A test that has changed the machine is not repeated: the second run would find the files of the
+        // first. The reduction still repeats a failure with new starts.
         let can_repeat = run.has_copies() && !run.world.waits().reaches_machine && !self.runner.is_stopped();
         if !can_repeat || !(has_failed || starts::is_sampled(plan.settings.seed)) {
             return run;
@@ -254,10 +261,11 @@ impl<'a, O: Observer> Search<'a, O> {
         anew
     }
 
-    /// Runs a test twice, and returns the first difference that new starts have, too.
+    /// Returns the first difference between two runs of a test, unless only copies cause it.
     fn difference(&self, plan: &Plan) -> Option<String> {
         let swarm = Swarm { workload: plan.workload, fixed: plan.settings.clone(), drawn: NOTHING_DRAWN };
         let compare = |second: Start| {
+            // The first run has new starts, and the next one starts as `second` specifies.
             let start = Cell::new(Start::New);
             difference(&swarm, plan.settings.seed, |world| self.runner.drive(world, start.replace(second)))
         };
@@ -276,7 +284,7 @@ impl<'a, O: Observer> Search<'a, O> {
         let signature = tried.failure.as_ref().map(|failure| failure.signature.clone());
         let kind = if difference.is_some() { Some(DIFFERENCE.to_owned()) } else { signature };
 
-        // The report is written without the lock, so the seed takes its place in its group first.
+        // The report is written without the lock, so the rank that decides on it is reserved first.
         let rank = kind.as_deref().and_then(|kind| self.state().findings.failures.add(kind, seed));
         let is_new_unknown = self.state().findings.unknown.add(&run.world, &run.results);
         let refusal = self.first_refusal(run);
