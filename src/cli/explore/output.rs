@@ -65,7 +65,7 @@ pub(super) struct Output<'a> {
     pub(super) search: &'a Search,
     /// The failure of `--last`.
     pub(super) last: Option<&'a RecordedTest>,
-    /// Whether its test has failed in another way, as after a typo. Its reports then do not replace that failure.
+    /// Whether the test of `--last` has not repeated its failure, as after a typo in the node.
     has_other_failure: AtomicBool,
     draws_latency: bool,
     pub(super) progress: ProgressBar,
@@ -155,7 +155,8 @@ impl<'a> Output<'a> {
             let is_other = is_other || outcome.verdict != Status::Invalid || run.world.history().is_empty();
             self.has_other_failure.store(is_other, Ordering::Relaxed);
         }
-        // `--last` skips a repetition, so a typo in the node does not replace the last failure.
+        // `--last` ignores reports that are marked as repetitions. So a different result, as after a typo in
+        // the node, does not replace the failure that the user is reducing.
         outcome.is_repetition = self.has_other_failure.load(Ordering::Relaxed);
         outcome.reduced = matches!(size, Size::Reduced { .. });
         if let Size::Reduced { plan: Plan { seed_counts: Some(_), .. }, saved: Some(file), .. } = size {
@@ -163,7 +164,7 @@ impl<'a> Output<'a> {
             outcome.saved = Some(path::absolute(file)?.to_string_lossy().into_owned());
         }
         if let Size::Reduced { original: Some(page), .. } | Size::Unreduced(Some(page)) = size {
-            // The name of the folder stands before that of the page.
+            // `page` ends with `FOLDER/index.html`, and the outcome stores only `FOLDER`.
             outcome.original = page.rsplit('/').nth(1).map(str::to_owned);
         }
         let given = if let Size::Reduced { plan, .. } = size { Some(plan) } else { None };
@@ -177,7 +178,8 @@ impl<'a> Output<'a> {
         }
 
         let program = self.program.own.command();
-        // A later report can still replace a first one as the last failure.
+        // A seed's first report is followed by that of its reduction, and `--keep-going` can add further
+        // failures. `test --last` repeats only the newest.
         let is_final = !self.args.keep_going && !matches!(size, Size::Original);
         let is_last_failure = screen.is_some() && is_final && last::repeats(&folder, self.store, self.line);
         let summary = Summary {

@@ -53,7 +53,7 @@ pub(super) fn reduce_and_print(
                 Unconfirmed::NotRepeatable => NOT_REPEATABLE,
                 Unconfirmed::NotExamined => NOT_EXAMINED,
             });
-            // Each seed finds a node that does not start.
+            // Without operations, a node has failed to start. Any seed finds that again, so save no plan.
             let has_begun = !run.world.history().is_empty();
             let file = if has_begun {
                 regressions::save(runner, output, failure, &mut shrunk.plan, &run.world)

@@ -50,7 +50,7 @@ pub(super) fn read(
 ) -> io::Result<Saved> {
     let files = if folder.exists() { plan_files(folder).map_err(with_flag(FLAG))? } else { Vec::new() };
     plan_folder::note_skipped(FLAG, folder, &plan_folder::unused(folder, &files), line);
-    // A plan of another program's workload is skipped, and no error.
+    // Accept all known workloads, so that a plan of another workload is skipped later and is no error here.
     let workloads = [line.own.workloads, &workload::ALL, &[searched]].concat();
     files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()
 }
@@ -81,6 +81,7 @@ pub(super) fn run(
         let show = |seed| output.progress.set_message(format!("{}: {seed}", name(&file)));
         let replay =
             with_progress_lines(&output.progress, || Replay::run(runner, &plan, args.jobs(), &show))?;
+        // A replay has tried the plan's seeds. The seed that stands for all runs again, for a report.
         if let Some(replay) = &replay {
             plan = replay.shown(&plan);
         } else {
@@ -183,7 +184,7 @@ pub(super) fn save(
         None
     });
     progress.finish_and_clear();
-    // The failure can be a mistake of the workload program.
+    // Save nothing after a mistake of the workload program, which can have caused the failure.
     crate::workbench::program::check().ok()?;
     if let Err(error) = runner.check_stopped() {
         print_error(&format_args!("cannot try further seeds: {error}"));
@@ -214,7 +215,8 @@ fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
         let mut text = Vec::new();
         Plan { seed_counts, ..plan.clone() }.write(&mut text).map(|()| text)
     };
-    // The counts of seeds depend on the speed of the machine, so they make no second file for the same test.
+    // The name's hash omits the seed counts. They depend on the speed of the machine, and would give the same
+    // test a second file.
     let file = folder.join(file_name(plan.workload.name(), finding, &text_with(None)?));
 
     // A file that a user has edited stays. One that only lacks a measurement gets it.

@@ -191,6 +191,7 @@ impl Attempt<'_> {
 
     /// Returns the gap of a program that is not the submission's.
     fn program_on_path(&self) -> Option<Gap> {
+        // `program_path` is absolute for a file of the submission, and a bare name for a program on `PATH`.
         if !self.grader.expects_files || self.program_path().ok()?.is_absolute() {
             return None;
         }
@@ -199,6 +200,7 @@ impl Attempt<'_> {
 
     /// Returns the script in `--bin python3 -- node.py`.
     fn script(&self) -> Option<&Path> {
+        // Remove the version, as in `python3.12`.
         let name = self.program.as_ref()?.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
         let first = Path::new(self.grader.args.args.first()?);
         let is_option = first.as_os_str().as_encoded_bytes().starts_with(b"-");
@@ -232,7 +234,8 @@ impl Attempt<'_> {
             |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
         let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
         let all_seeds = self.grader.flags(&graded.task.name).without(&["--seed", "--seeds"]);
-        // `test --last` repeats only this seed, so its pass is a gap. With `--task`, it can run all seeds itself.
+        // `test --last` would repeat only this seed, so record the gap that its pass will have. With
+        // `--task`, `--last` computes that gap itself.
         if !flags.has("--task")
             && let Some(gap) =
                 Gap::of_seeds(1, test.whole_count, || self.grader.line.command("grade", &all_seeds))
@@ -262,7 +265,9 @@ impl Attempt<'_> {
         })
     }
 
-    /// Returns the command that repeats a test with its task. It names another suite, so that it follows its edits.
+    /// Returns the command that repeats one seed of a task.
+    ///
+    /// For a task with `--rules`, it is a `grade` command if possible, so that it follows edits of the suite.
     fn shell_command(&self, task: &str, seed: u64, flags: &Flags) -> String {
         let Grader { line, .. } = self.grader;
         match &self.submission.folder {
@@ -278,6 +283,7 @@ impl Attempt<'_> {
     /// Runs a test in another process.
     fn run_test(&self, flags: &Flags, timeout: Duration) -> io::Result<Outcome> {
         let Submission { folder, store, .. } = self.submission;
+        // The test runs in the submission's folder, where a relative path would name another store.
         let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
         let mut command = self.command(&std::env::current_exe()?);
         command.args(["test", "--no-project", "--json"]).args(flags.with("--store", store).words());

@@ -42,7 +42,8 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         Flags::default().with("--plan", &report).chain(&recorded.only(&TASK_FLAGS)).chain(&task)
     };
 
-    // With the other kind of time, the test can pass although the node has the bug.
+    // The repetition keeps the recorded kind of time unless a flag changes it: with the other kind, the test
+    // can pass although the node has the bug.
     let was_virtual = earlier.subject.is_virtual;
     if args.job.sim && !was_virtual {
         print_note(&"the last failure was in real time, and may not occur in virtual time");
@@ -52,7 +53,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         // The project can name a workload program, although another workload has failed.
         given = given.without(&["-w"]);
     }
-    // A report never selects a program.
+    // A workload program runs only if the command line or the project names it, never a report alone.
     if let Some(path) = repeated.workload_program() {
         if repeated.has("--plan") {
             repeated = repeated.without(&["-w"]);
@@ -74,11 +75,12 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     job.gap_of_last.clone_from(&earlier.outcome.gap_of_last);
     recorded::check(None, Some(&earlier), &job.program, line)?;
     job.check()?;
-    // The whole test has no plan that would carry this.
+    // A job that runs recorded flags reads no plan file, so copy the mark of a data race from the outcome.
     job.plan.origin.was_data_race |= of_outcome(&earlier.outcome, &job.plan).was_data_race;
     if job.gaps(line).contains(&Gap::NoRaceDetector) {
         line.add_gap(Gap::NoRaceDetector);
     }
+    // If the reduced plan passes, the seeds of the plan that `--regressions` has saved run next.
     if let Some(file) = earlier.outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
         let of_file = Job::new(job.flags.with("--plan", file), line)?;
         if let TestSeeds::OfPlan { saved } = &mut job.seeds {

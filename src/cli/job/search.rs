@@ -71,6 +71,7 @@ impl Search {
         };
 
         let rules = task::flags(&task, line)?.only(&Role::OfTask.names());
+        // Without `--nemesis`, a search would add its default faults to a task that has none.
         let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
         let job_of = |flags: &Flags| line.parse::<ExploreArgs>(flags.words()).ok().map(|(args, _)| args.job);
         let changes = task::changes_to(&rules, flags, job_of);
@@ -148,7 +149,8 @@ impl Search {
             Some(plan) => (plan, NOTHING_DRAWN),
             None => (self.fixed(driver)?, self.drawn(driver, &line.flags)),
         };
-        // `--last` only reduces a known failure.
+        // In virtual time, a test ends with a write that has to succeed. `--last` only reduces a known
+        // failure, so it does not add this check.
         plan.settings.search.requires_write |= driver.is_virtual() && self.last.is_none();
         if drawn.short_stalls {
             plan.settings.faults.extend([Fault::Stall]);
@@ -163,7 +165,8 @@ impl Search {
         }
         if args.job.plan.is_some() {
             note_failed_task(&plan, "this plan");
-            // Each seed adds the gaps of its settings. `--last` only reduces the failure of a shortened test.
+            // Omit the gaps of the settings, which each seed adds itself. A shortened plan is no gap for
+            // `--last`, which only reduces its failure.
             let mut gaps = Gaps::of_plan(&plan, || program.has_race_detector());
             gaps.retain(|gap| {
                 !Gaps::of_settings(&plan).contains(gap) && (self.last.is_none() || *gap != Gap::ShortenedPlan)
@@ -213,13 +216,16 @@ impl Search {
         }
 
         let mut fixed = args.job.settings(driver)?;
-        // Probes alone must not make a test without operations valid.
+        // At the end, probes check that each node serves requests again. At rate 0, they alone would make a
+        // test without operations valid. This setting also marks a test as drawn in virtual time
+        // (`is_drawn_in_virtual_time`), so it must be off in real time.
         fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
         // A later write of a register can hide a lost one. So some keys get only one write, and final reads check them.
         fixed.search.keeps_evidence =
             fixed.search.requires_progress && matches!(properties(load.workload.0).form, Form::Registers);
         fixed.search.kills_between_writes = driver == Driver::Traced;
-        // The exercises have no pauses, which would also let messages arrive together.
+        // Let some operations wait for another message to their node, so that the handlers overlap. A pause
+        // also makes messages arrive together, but the exercises have no pauses.
         fixed.search.joins_messages = driver == Driver::Traced && self.task.is_some();
         fixed.search.requirements = self.task.as_ref().map(|task| task.requirements).unwrap_or_default();
 

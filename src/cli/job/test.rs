@@ -62,11 +62,14 @@ pub(in crate::cli) enum TestSeeds<'a> {
 
 impl<'a> Job<'a> {
     /// Resolves flags of `messenger test` that have at most one task and one plan.
+    ///
+    /// The settings come from the file of `--plan`, or else from the given flags and those of the task. The
+    /// flags are parsed twice for a plan, because its file can name a task that adds flags.
     pub(in crate::cli) fn new(mut flags: Flags, line: &CommandLine<'a>) -> io::Result<Self> {
         for flag in flags.iter_mut() {
             match (&*flag.name, &mut flag.value) {
                 (POSITIONAL, _) => NODE_ARGS.clone_into(&mut flag.name),
-                // Each test changes `store/latest`.
+                // Resolve links now: each test points `store/latest` to its own report.
                 ("--plan", Some(path)) => *path = plans::without_links(Path::new(path)).into(),
                 _ => {}
             }
@@ -85,7 +88,8 @@ impl<'a> Job<'a> {
                 .read_plan(line.own.workloads)?,
             TestSource::Flags | TestSource::Exercise => None,
         };
-        // Without its task, the plan would pass although nothing has changed.
+        // A plan that has failed a task gets that task again, unless the flags select one. Without the task's
+        // rules, the plan would pass although the node is unchanged.
         let recorded_flags = match planned.as_ref().and_then(|plan| plan.origin.failed_task.as_ref()) {
             Some(failed) if flags.only(&TASK_FLAGS).is_empty() => Some(flags_of_test(&failed.flags, line)?),
             _ => None,
@@ -124,6 +128,7 @@ impl<'a> Job<'a> {
             }
         }
 
+        // A plan can state how many seeds its failure needs. Real time is too slow to run them all.
         let seeds = if plan.seed_counts.is_some() && program.is_virtual && !has_given_seeds {
             TestSeeds::OfPlan { saved: None }
         } else {
@@ -212,7 +217,9 @@ impl<'a> Job<'a> {
         self.task.as_ref().is_some_and(|exercise| exercise.is_of_course && exercise.changes.is_empty())
     }
 
-    /// Whether a test ends as soon as it has failed. Only those of a task do, and the checker of a user may need a whole history.
+    /// Whether a test ends as soon as it has failed.
+    ///
+    /// Only tests of a task or a grade do. The checker of a user's workload may need the whole history.
     pub(in crate::cli) fn can_end_early(&self) -> bool {
         (self.task.is_some() || self.is_graded)
             && self.plan.operations.is_none()
@@ -257,21 +264,23 @@ fn command_with_all_seeds(flags: &Flags, line: &CommandLine<'_>) -> String {
     line.command("test", &flags.with_switch("--sim", true))
 }
 
-/// Gives the tests of an exercise the starts and the partitions that decide it under Maelstrom.
+/// Adds two conditions of Maelstrom to an exercise: spread node starts and a long partition.
 fn follow_maelstrom(plan: &mut Plan, task: &Task, program: &Program<'_>) {
     /// Maelstrom starts 25 nodes within about this time.
     const START_SPREAD: Duration = Duration::from_secs(1);
 
     let search = &mut plan.settings.search;
-    // Timers that fire together add up to a higher latency, which only these limits measure. Real time has its own spread.
+    // Nodes that start together fire their timers together, which raises the latency. Only a task with limits
+    // measures that. In real time, the starts are already spread.
     if !task.limits.is_empty() && program.is_virtual {
         search.start_spread = START_SPREAD;
     }
-    // Each set of consecutive seeds has one such test. With the default seeds, it is the last one.
+    // If the seed is a multiple of the step, the first partition can last nearly the whole test. The step is
+    // the task's number of tests, so exactly one of its consecutive seeds is such a multiple.
     search.long_partition_step = Some(task::test_count(task, true));
 }
 
-/// Lets some handlers of a node begin before others end, as a race detector needs.
+/// Makes some messages reach a node together, so that their handlers overlap, as a race detector needs.
 fn overlap_handlers(plan: &mut Plan, program: &Program<'_>) {
     /// A stall lasts for about two requests of these exercises.
     const STALL_MAX: Duration = Duration::from_millis(2);
@@ -280,7 +289,8 @@ fn overlap_handlers(plan: &mut Plan, program: &Program<'_>) {
 
     let settings = &mut plan.settings;
     settings.search.joins_messages = true;
-    // A commit follows the response to its poll at once, so it never arrives with another request. During a stall, it can.
+    // A client commits right after the response to its poll, so `joins_messages` cannot join a commit with
+    // another request. During a stall, it can arrive with one.
     if plan.workload.name() == "kafka" && program.has_race_detector() == Some(true) {
         let action = Action::Stall(STALL_MAX, settings.node_numbers().collect());
         settings.planned_faults.push(PlannedFault { action, at: Duration::ZERO, lasts: Some(STALLS_END) });

@@ -77,7 +77,8 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
     for job in jobs {
         let exercise = match &job.task {
             Some(exercise) if !runner.args.task.is_empty() => exercise,
-            // A plan, `--last` or `--rules` can also name a task, but then the job is only one of its tests.
+            // Only `--task` selects several jobs, so this job is the only one. It can still have a task, from
+            // a plan or `--rules`, but then it is only one test of that task.
             _ => return run_one(runner, job),
         };
         let task = &exercise.task;
@@ -151,7 +152,8 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
     }
     runner.announce(&total)?;
     failed.iter().try_for_each(|line| runner.announce(line))?;
-    // An unknown test has a higher status than an invalid one, but is not worse.
+    // From best to worst: passed, unknown, then the others by status. The plain maximum would rank an unknown
+    // test above an invalid one.
     let unknown = verdict_status(Verdict::Unknown);
     Ok(statuses.into_iter().max_by_key(|&status| (status != 0, status != unknown, status)).unwrap_or(0))
 }

@@ -59,7 +59,7 @@ struct SoFar {
     handling: Handling,
     printed_gaps: Gaps,
     has_printed_notes: bool,
-    /// Whether nodes have used files or ports of the machine, so that tests side by side would disturb each other.
+    /// Whether a node has used a socket or changed a file outside its data folder.
     has_reached_machine: bool,
 }
 
@@ -101,24 +101,27 @@ impl<'a> Runner<'a> {
             if status != 0 {
                 return Ok(status);
             }
-            // Only a test shows whether the nodes can run side by side.
-            if let jobs @ 2.. = self.threads_for(job) {
-                return self.run_side_by_side(job, &subject, plans, jobs);
+            // The first test runs alone, because it shows whether the nodes use sockets or shared files.
+            if let threads @ 2.. = self.threads_for(job) {
+                return self.run_side_by_side(job, &subject, plans, threads);
             }
         }
         Ok(0)
     }
 
-    /// On a terminal, the passed tests of a task have one line in all, and the first notes.
+    /// Whether passed tests share one heading and print no summary: with `--task`, on a terminal.
     fn is_quiet(&self) -> bool {
         !self.args.task.is_empty() && self.screen().is_some()
     }
 
     /// Returns how many of the tests after the first one can run at a time.
+    ///
+    /// Only the tests of `--task` run in parallel. The seeds of a plain `--test-count` run one by one.
     fn threads_for(&self, job: &Job<'_>) -> usize {
         let logging = &self.args.job.logging;
         let prints_events = logging.log_stderr || logging.messages() != Logging::default();
-        // Only a traced test can be stopped when it becomes needless: a simulated handler can loop.
+        // A failure has to stop the later tests. Only a traced test allows that: a simulated handler can
+        // loop. Parallel tests would also mix their printed events, and share the machine's ports and files.
         if self.args.task.is_empty()
             || job.program.driver() != Driver::Traced
             || prints_events
@@ -225,9 +228,10 @@ impl<'a> Runner<'a> {
         if !gaps.is_empty() {
             self.gaps.push(gaps.clone());
         }
-        let has_own_gap = gaps.iter().any(|gap| gap.is_of_run() && !self.so_far.printed_gaps.contains(gap));
+        // A new gap that only this run has shown needs the full summary, also for a quiet pass.
+        let has_new_gap = gaps.iter().any(|gap| gap.is_of_run() && !self.so_far.printed_gaps.contains(gap));
         self.so_far.printed_gaps.extend(gaps.clone());
-        if self.is_quiet() && ended.outcome.is_passed() && ended.written.is_ok() && !has_own_gap {
+        if self.is_quiet() && ended.outcome.is_passed() && ended.written.is_ok() && !has_new_gap {
             // Only the first test that has notes prints them.
             self.so_far.has_printed_notes =
                 self.so_far.has_printed_notes || self.show_notes(&ended.outcome)?;
@@ -235,6 +239,7 @@ impl<'a> Runner<'a> {
             return check_signal().map(|()| 0);
         }
 
+        // The shared heading names a range of seeds, so a later test names its own before its summary.
         if self.is_quiet() && seed != job.plan.settings.seed {
             self.show(&self.heading(job, seed, 1))?;
         }
@@ -243,8 +248,10 @@ impl<'a> Runner<'a> {
 
     /// Completes the outcome of a test, and writes its report.
     ///
-    /// The checkers give the verdict. A signal or a failed replay makes a valid test incomplete. A valid test can still
-    /// fail its task, and only a passed one gets gaps.
+    /// The steps depend on each other in this order:
+    /// 1. A signal or a failed replay turns the checkers' valid verdict into incomplete.
+    /// 2. A test that is still valid is checked against the limits and rules of its task.
+    /// 3. A test that also meets those has passed, and gets its gaps: what the pass has not verified.
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let (number, seed) = (test.number(), test.plan.settings.seed);
         let PendingTest { job, plan, folder, command, .. } = test;
@@ -254,6 +261,7 @@ impl<'a> Runner<'a> {
         {
             ending.cut_short = Some(error.to_string());
         }
+        // A seed of the plan has failed, but has passed in this second run for its report.
         if results.verdict == Verdict::Valid && replay.is_some_and(Replay::has_failed) {
             ending.cut_short = Some(NOT_REPEATED.to_owned());
         }
@@ -289,7 +297,7 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
-            // A later test can still show an effect, so only the last one gets these gaps.
+            // A later test can still show a missing effect, so only the job's last test reports these gaps.
             self.so_far.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
             if number == job.count() {
                 outcome.gaps.extend(mem::take(&mut self.so_far.unobserved));
@@ -351,7 +359,8 @@ impl<'a> Runner<'a> {
     fn conclude(&self, job: &Job<'_>, ended: Ended) -> io::Result<u8> {
         let Ended { mut outcome, folder, written, has_crashed } = ended;
         let is_complete = outcome.verdict != Status::Incomplete;
-        // A signal that the report does not name is an error. The last line must not state a success then.
+        // A signal that arrives after the verdict is not in the report. It becomes the command's error after
+        // the summary, which then must not end with the line of a success.
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
 
         if self.args.json {
@@ -391,11 +400,12 @@ impl<'a> Runner<'a> {
         // With `--task`, the gaps of all tests follow the last one.
         let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
-        // Some gaps replace the line of a success. With `--strict` or on a terminal, all do.
-        let is_replaced = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
+        // Scripts read Maelstrom's last line as a success, so a gap of `Place::LastLine` replaces it even in
+        // a pipe. With `--strict` or on a terminal, every gap does.
+        let gap_replaces_line = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
             || (!outcome.gaps.is_empty() && (self.args.output.strict || self.screen().is_some()));
         // A task can require more than a valid test, and has its own last line.
-        if job.task.is_none() && !is_replaced {
+        if job.task.is_none() && !gap_replaces_line {
             lines.push(last_line(outcome.verdict.verdict()).to_owned());
         }
         lines
