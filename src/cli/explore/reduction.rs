@@ -53,7 +53,8 @@ pub(super) fn reduce_and_print(
                 Unconfirmed::NotRepeatable => NOT_REPEATABLE,
                 Unconfirmed::NotExamined => NOT_EXAMINED,
             });
-            // Without operations, a node has failed to start. Any seed finds that again, so save no plan.
+            // Save no plan if the test ended before its first operation. Usually a node has then failed to
+            // start, which any seed finds again.
             let has_begun = !run.world.history().is_empty();
             let file = if has_begun {
                 regressions::save(runner, output, failure, &mut shrunk.plan, &run.world)

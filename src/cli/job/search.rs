@@ -149,8 +149,8 @@ impl Search {
             Some(plan) => (plan, NOTHING_DRAWN),
             None => (self.fixed(driver)?, self.drawn(driver, &line.flags)),
         };
-        // In virtual time, a test ends with a write that has to succeed. `--last` only reduces a known
-        // failure, so it does not add this check.
+        // In virtual time, a test can end with a write that has to succeed (`needs_last_write`). `--last`
+        // only reduces a known failure, so it does not add this check.
         plan.settings.search.requires_write |= driver.is_virtual() && self.last.is_none();
         if drawn.short_stalls {
             plan.settings.faults.extend([Fault::Stall]);

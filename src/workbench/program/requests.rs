@@ -86,8 +86,8 @@ impl Generator for Lists {
 
     /// Repeats the last request of each type in turn, or returns a new request.
     ///
-    /// A correct node can always refuse one type, such as a request for a held lock. It can also refuse each
-    /// repetition, such as a second removal, so every second round has new requests.
+    /// A correct node can refuse every request of one type, such as those for a held lock. It can also refuse
+    /// each repetition, such as a second removal, so every second round has new requests.
     fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let has_success = self.last_requests.keys().any(|&(is_ok, _)| is_ok);
         // Failed requests are repeated only if none has succeeded.

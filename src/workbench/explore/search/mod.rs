@@ -301,6 +301,7 @@ impl<'a, O: Observer> Search<'a, O> {
         if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
         }
+        // A reduced plan has only what its failure needs, so a missing effect is no gap.
         if !plan.may_be_reduced() {
             state.findings.add_observed(observed);
         }
