@@ -456,7 +456,7 @@ fn a_grade_notes_a_submission_whose_program_is_only_on_the_path() {
 fn a_mistake_in_the_flags_has_a_note_in_each_command_and_in_junit() {
     let Some(root) = with_node("slips") else { return };
     fs::write(root.join("names"), "n1,n2\n").unwrap();
-    for (flags, slip) in [
+    for (flags, mistake) in [
         ("--nemesis duplicate partition", Some("arguments for the nodes: partition")),
         ("--nodes n1 n2", Some("arguments for the nodes: n2")),
         ("–isolate", Some("starts with a dash")),
@@ -478,7 +478,11 @@ fn a_mistake_in_the_flags_has_a_note_in_each_command_and_in_junit() {
             let output = run_in(&root, &format!("{command} --sim --junit j.xml --bin ./node.py"), 0);
             let xml = fs::read_to_string(root.join("j.xml")).unwrap();
             for text in [output, xml] {
-                assert_eq!(text.contains(slip.unwrap_or("note: ")), slip.is_some(), "{command}: {text}");
+                assert_eq!(
+                    text.contains(mistake.unwrap_or("note: ")),
+                    mistake.is_some(),
+                    "{command}: {text}"
+                );
             }
         }
     }

@@ -288,9 +288,9 @@ fn a_workload_key_that_loses_against_the_task_is_a_mistake() {
     let Some(root) = &prepare() else { return };
     let keys = "bin = './node.py'\nsim = true\ntask = '1'\ntest-timeout = 600\npatience = 60\n";
     write(root, "messenger.toml", format!("{keys}workload = 'lin-kv'"));
-    let slip = "line 6: workload: lin-kv is ignored, because the key `task` tests echo";
+    let mistake = "line 6: workload: lin-kv is ignored, because the key `task` tests echo";
     for (command, status) in [("test", 0), ("test --strict", 254), ("explore --strict", 254)] {
-        assert!(run_in(root, command, status).contains(slip), "{command}");
+        assert!(run_in(root, command, status).contains(mistake), "{command}");
     }
     for command in ["test --task 1", &format!("test {ECHO}"), "grade gossip-glomers --task 1"] {
         stdout(root, command, "--strict", 0);

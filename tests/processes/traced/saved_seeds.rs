@@ -152,7 +152,7 @@ fn one_test_of_another_suite_is_a_gap_that_names_its_grade() {
     let suite = "about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\nseeds = 5\ntest = '-w echo --time-limit 1'";
     fs::write(root.join("suite.toml"), suite).unwrap();
     run_in(&root, &format!("grade suite.toml --seed 2 --seeds 1 {BIN} 256 0"), 1);
-    // The report of a repetition that fails is the next last failure.
+    // A repetition that fails leaves the grade's test as the last failure.
     run_in(&root, &format!("test --last {BIN} 256 0"), 1);
     for command in ["test", "explore"] {
         let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);

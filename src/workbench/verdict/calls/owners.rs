@@ -14,7 +14,7 @@ use crate::workbench::trace::pairing::Pair;
 use crate::workbench::world::World;
 
 /// In real time, a node can react to an input for this long. In virtual time, it reacts in the same turn.
-const REACTION_MAX: Duration = Duration::from_millis(10);
+const REAL_REACTION_MAX: Duration = Duration::from_millis(10);
 
 /// After this time without a response, the timeout of a call can resume its request.
 const TIMEOUT_MIN: Duration = Duration::from_millis(500);
@@ -150,8 +150,10 @@ impl<'a> Node<'a> {
         for (number, turn) in turns.iter().enumerate() {
             self.receive(turn);
             let first = if self.is_real_time() { 0 } else { number };
-            let recent =
-                turns[first..=number].iter().rev().take_while(|earlier| turn.at <= earlier.at + REACTION_MAX);
+            let recent = turns[first..=number]
+                .iter()
+                .rev()
+                .take_while(|earlier| turn.at <= earlier.at + REAL_REACTION_MAX);
             if !turn.outputs.is_empty() {
                 self.assign(turn, recent.flat_map(|earlier| &earlier.inputs).copied());
             }

@@ -63,7 +63,7 @@ pub(super) fn finds_order(operations: &[Operation], steps: &mut Steps<'_>) -> bo
     successful.sort_by_key(|&operation| middle(operation));
     let later = successful.into();
     let mut guess = Guess { steps, start: 0, items: Vec::new(), later, indeterminate, tries_left: TRIES_MAX };
-    guess.complete().is_some()
+    guess.place_all().is_some()
 }
 
 /// A request and its response usually take about the same time.
@@ -80,7 +80,7 @@ const fn deadline(operation: Operation) -> Instant {
 
 impl Guess<'_, '_> {
     /// Returns `None` if it gives up.
-    fn complete(&mut self) -> Option<()> {
+    fn place_all(&mut self) -> Option<()> {
         loop {
             let count = (2 * WINDOW).saturating_sub(self.items.len()).max(1).min(self.later.len());
             self.items.extend(self.later.drain(..count).map(|operation| Item { operation, branch: 0 }));

@@ -114,7 +114,7 @@ fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>)
 /// Returns the position of the first listed operation.
 ///
 /// The list must not be a legal history, with or without the `indeterminate` operations. No earlier operation may overlap with it.
-/// A search that reaches its limit counts as a proof, so the smaller one comes first.
+/// A search that reaches its limit counts as a proof, so a smaller one without those operations has to agree.
 fn start_of_list(
     links: &[Link],
     wrong: Operation,
