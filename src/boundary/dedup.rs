@@ -250,6 +250,8 @@ impl<R> Dedup<R> {
 }
 
 /// Returns a hash of 128 bits. Texts with the same hash count as equal: no such pair occurs by accident.
+///
+/// A hash gives an entry a fixed size. XXH3 is not cryptographic, so a sender could search for such a pair.
 pub(crate) fn fingerprint(text: &[u8]) -> u128 {
     XxHash3_128::oneshot(text)
 }

@@ -1,4 +1,6 @@
 //! Compares sixteen bytes at once: with SSE2 on `x86_64`, and with NEON on ARM64.
+//!
+//! The crate `wide` provides both without `unsafe` code in this crate.
 
 use wide::u8x16;
 

@@ -30,7 +30,7 @@ impl<H> Drop for Running<H> {
 /// The owner of a handler. It is empty only while the tasks have the handler.
 ///
 /// A handle is `'static`, so it cannot reach the handler through a reference. The box itself moves into the state that
-/// the handles share.
+/// the handles share. So an access needs no queue, no allocation and no `unsafe` code.
 pub struct HandlerBox<H>(Option<Box<H>>);
 
 impl<H> HandlerBox<H> {

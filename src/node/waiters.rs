@@ -3,6 +3,8 @@
 //! A future adds a waiter, and removes it when it takes the result. If the future is dropped earlier, a command removes
 //! the waiter and cancels the work. That command follows the one that starts the work, so no command, pending call or
 //! timer has the key of a removed waiter.
+//!
+//! All waiters are in one slab, and wake their tasks by index. So a wait needs no allocation and no lock.
 
 use std::mem;
 use std::rc::Rc;

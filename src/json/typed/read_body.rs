@@ -1,4 +1,6 @@
 //! Reads bodies of messages by the positions of their members.
+//!
+//! A template has already found these positions, so a typed message needs no second walk through its body.
 
 use std::hash::BuildHasher as _;
 use std::marker::PhantomData;
