@@ -15,6 +15,9 @@
 //!   `explore` covers files, links and folders. It misses sockets, and files without a birth time.
 //! - `MESSENGER_DATA` leads through a link in `/tmp`, so that the path has the same length in every test. The link stays if
 //!   SIGKILL or a second Ctrl-C ends `messenger`.
+//! - In Go, goroutines are delayed by a few milliseconds when blocked threads occupy all `GOMAXPROCS` slots.
+//! - In a network namespace that the node creates, TCP timers run in real time. A connection with buffers of only a few KiB
+//!   can then hang.
 //!
 //! # Calls whose results differ between runs
 //!
