@@ -497,7 +497,7 @@ impl Cut {
     }
 }
 
-/// A fault with its times, which count from the start of the operations.
+/// A fault with its times, which count from the last `init_ok`, without the setup requests.
 ///
 /// ```
 /// use messenger::workbench::fault::PlannedFault;

@@ -20,6 +20,37 @@
 //! ```
 //!
 //! An operation that is due while its worker waits for a response starts after that response.
+//!
+//! # Fields that Messenger writes
+//!
+//! `docs/test.md` lists the fields for users. Messenger writes the others itself, mostly during a search:
+//!
+//! | field | value |
+//! | --- | --- |
+//! | `requires_progress` | each node must serve a request within 120 s after the last fault |
+//! | `time_scale` | the factor for slow nodes; it multiplies these 120 s, and the time in which operations may fail |
+//! | `requires_write` | some node must accept a write at the end; set only if the original test failed in this check |
+//! | `keeps_evidence` | `lin-kv` writes unique values and ends with final reads |
+//! | `quick_set_up` | the latency of TCP and UDP is at most 0.3 ms until the first operation |
+//! | `start_seed` | the seed of a start that several tests shared; ignored with a different `--seed` |
+//! | `seeds.tried`, `seeds.failed` | how many seeds ran with the bug, and how many of them failed; both are optional |
+//! | `origin.extent` | `whole`, `shortened` by an early failure or a limit, or `cut`, for example by a crash |
+//! | `origin.emptied` | a reduction removed all operations |
+//! | `origin.unknown` | the original test was unknown, so even a short plan is judged as strictly as any test |
+//! | `origin.data_race` | the original test found a data race |
+//! | `origin.failed_task` | the task whose rules still apply to the plan |
+//!
+//! # Versions
+//!
+//! The field `version` is the oldest version of the format that can describe the plan.
+//!
+//! | version | adds |
+//! | --- | --- |
+//! | 2 | the local latency, `pause_after_init`, `init_timeout`, `isolate`, `require` |
+//! | 3 | `hosts`, `time_scale`, `keeps_evidence`, `quick_set_up` |
+//! | 4 | `requires_write` |
+//! | 5 | workload programs, `origin`, `seeds` |
+//! | 6 | `start_spread` |
 
 use std::io::{self, Write as _};
 
@@ -66,7 +97,7 @@ pub struct Plan {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct PlannedOperation {
-    /// When the operation starts, counted from the start of all operations.
+    /// When the operation starts, counted from the last `init_ok`, without the setup requests.
     pub at: Duration,
     /// The number of the operation's worker, which sends requests to the node with the index `worker % nodes`.
     pub worker: usize,
