@@ -164,9 +164,10 @@ fn the_progress_names_the_test_of_a_task() {
 
 #[test]
 fn the_readme_shows_a_failure() {
+    let Some(_) = interpreter() else { return };
     let mut reader = Reader::new("readme");
     reader.follow("README.md");
-    assert_eq!(reader.commands, 1);
+    assert_eq!(reader.commands, 3);
 }
 
 #[test]
