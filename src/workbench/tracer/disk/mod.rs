@@ -398,6 +398,7 @@ impl Disk {
             }
         }
 
+        // A quarter of the strict power losses keep all names that were not synced.
         if loss != Loss::DataAndNames || rng.u8(..4) == 0 {
             return Ok(());
         }
