@@ -3,7 +3,7 @@
 //! The owner passes in the node's calls, the segments and the time. The bytes are in [`streams`](super::streams).
 //! Acknowledgements and keepalive probes are no messages: when a timer is due, a [`PathState`] says what they would find.
 
-mod requests;
+pub(crate) mod requests;
 #[cfg(test)]
 mod tests;
 
@@ -11,7 +11,6 @@ use std::cell::RefCell;
 use std::net::Shutdown;
 use std::rc::Rc;
 
-pub(crate) use self::requests::Requests;
 use super::Flow;
 use crate::time::{Duration, Instant};
 

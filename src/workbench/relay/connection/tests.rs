@@ -1,4 +1,4 @@
-use super::requests::{REQUESTS_MAX, Replaced};
+use super::requests::{REQUESTS_MAX, Replaced, Requests};
 use super::*;
 use crate::workbench::relay::Endpoint;
 
