@@ -192,6 +192,37 @@ pub mod wire;
 #[cfg(feature = "workbench")]
 pub mod workbench;
 
+/// The driver of `messenger bench`, and the files of the workbench that it imports.
+#[cfg(all(unix, feature = "bench", not(feature = "workbench")))]
+#[allow(unreachable_pub, reason = "only the whole workbench exports them")]
+mod workbench {
+    pub(crate) mod bench;
+
+    mod driver {
+        mod last_lines;
+        mod load;
+        pub(super) mod program;
+        pub(super) mod running;
+        mod start_error;
+        pub(super) mod stderr_log;
+    }
+
+    mod history {
+        pub(super) mod data;
+    }
+
+    mod text {
+        pub(super) mod format;
+        pub(super) mod stack_trace;
+        mod starter;
+    }
+
+    mod workload {
+        mod rpc;
+        pub(super) use self::rpc::*;
+    }
+}
+
 #[doc(inline)]
 pub use crate::json::value::{OwnedValue, Value};
 #[doc(inline)]
@@ -241,6 +272,8 @@ pub mod internals {
     pub use crate::timer::{TimerKey, Wheel};
     pub use crate::wire::envelope::{Envelope, UncheckedEnvelope};
     pub use crate::wire::template::Templates;
+    #[cfg(all(unix, feature = "bench"))]
+    pub use crate::workbench::bench::echo::measure_echo;
     #[cfg(feature = "workbench")]
     pub use crate::workbench::events::calls::messages_of_operations;
 }

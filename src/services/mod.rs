@@ -117,7 +117,6 @@ impl Services {
     }
 
     /// Returns the approximate memory of all keys and values. It visits each of them.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn stored_bytes(&self) -> usize {
         /// Bytes for the allocation of a text, and for its entry in a map.
         const OVERHEAD: usize = 64;

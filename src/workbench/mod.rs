@@ -27,7 +27,7 @@
 //! # Ok::<(), messenger::workbench::settings::InvalidSetting>(())
 //! ```
 
-#[cfg(all(unix, feature = "cli"))]
+#[cfg(all(unix, feature = "bench"))]
 pub(crate) mod bench;
 pub mod checker;
 mod cluster;

@@ -106,6 +106,7 @@ impl BenchArgs {
 
         Ok(Settings {
             mix: self.workload,
+            rpcs: self.workload.workload().rpcs(),
             echo_size: self.size.unwrap_or(*ECHO_SIZES.start()),
             loads: self.loads()?,
             time_limit: self.time_limit,

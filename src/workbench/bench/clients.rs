@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn echo_requests_have_the_given_size() {
         for size in [*ECHO_SIZES.start(), *ECHO_SIZES.end()] {
-            let mut clients = Clients::new(Traffic::new(Mix::Echo, size));
+            let mut clients = Clients::new(Traffic::of(Mix::Echo, size));
             let lengths = (0..110).map(|_| {
                 let mut line = Vec::new();
                 clients.write_request(Duration::ZERO, Duration::ZERO, &mut line);

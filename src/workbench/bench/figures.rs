@@ -3,7 +3,6 @@
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::flamegraph::Flamegraph;
 use super::measurement::{Measurement, Round};
 use super::settings::Load;
 
@@ -38,6 +37,16 @@ pub(crate) struct LoadFigures {
     pub machine_busy: bool,
     /// Whether the driver held requests back, because the pending ones competed for one key of a service.
     pub throttled: bool,
+}
+
+/// The result of profiling one program.
+#[derive(Serialize)]
+pub(crate) struct Flamegraph {
+    /// The name of the picture in the folder of the report. `None` without samples.
+    pub file: Option<String>,
+    pub samples: usize,
+    /// What the picture lacks, and the remedies.
+    pub notes: Vec<String>,
 }
 
 /// A figure over all rounds.

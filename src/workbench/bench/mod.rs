@@ -4,11 +4,16 @@
 //! `clients` and the services. The `pacer` decides when a request is due, and `traffic` decides what it contains.
 //!
 //! Each response is checked when it arrives or after its `burst`, and only its latency is kept. So memory does not grow with time.
+//!
+//! The feature `bench` compiles this folder without the workbench. `lib.rs` lists the files that it can then import.
 
 mod burst;
 mod clients;
+#[cfg(feature = "internals")]
+pub(crate) mod echo;
 mod error;
 mod figures;
+#[cfg_attr(not(feature = "cli"), path = "no_flamegraph.rs")]
 mod flamegraph;
 mod measurement;
 mod network;
@@ -16,15 +21,23 @@ mod pacer;
 mod pending;
 mod probe;
 mod process;
+#[cfg(feature = "cli")]
 mod report;
 mod rounds;
 mod session;
 mod settings;
+mod table;
+mod text;
 mod traffic;
 mod usage;
+#[cfg(feature = "cli")]
+mod workloads;
 
-pub(crate) use self::flamegraph::missing_symbols;
-pub(crate) use self::report::Report;
-pub(crate) use self::rounds::run;
-pub(crate) use self::settings::{Candidate, Load, Observer, Settings};
-pub(crate) use self::traffic::{ECHO_SIZES, Mix};
+#[cfg(feature = "cli")]
+pub(crate) use self::{
+    flamegraph::missing_symbols,
+    report::Report,
+    rounds::run,
+    settings::{Candidate, Load, Observer, Settings},
+    traffic::{ECHO_SIZES, Mix},
+};

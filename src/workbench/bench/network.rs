@@ -11,9 +11,9 @@ use super::error::{MessageError, NodeError};
 use super::pending::Pending;
 use super::traffic::Traffic;
 use crate::json::text::beginning;
+use crate::services::{Service, Services};
 use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
-use crate::workbench::environment::services::{Service, Services};
 
 const NODE: &str = "n0";
 
@@ -182,7 +182,7 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     fn network() -> Network {
-        Network::new(Traffic::new(Mix::Echo, 128))
+        Network::new(Traffic::of(Mix::Echo, 128))
     }
 
     /// Routes a `write` of one MiB, with its newline.

@@ -16,9 +16,9 @@ use crate::assertions::WORKBENCH;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
 use crate::wire::reader::{Read, Reader};
+use crate::workbench::driver::program::Program;
 use crate::workbench::driver::running::Running;
-use crate::workbench::driver::stderr::Stderr;
-use crate::workbench::processes::Program;
+use crate::workbench::driver::stderr_log::StderrLog;
 
 /// The size to which this crate's nodes enlarge their pipes. All nodes get it, so that comparisons are fair.
 const PIPE_BYTES: usize = 256 << 10;
@@ -36,7 +36,7 @@ pub(super) struct Process<'a> {
     stderr: Option<ChildStderr>,
     stderr_buffer: Vec<u8>,
     stderr_lines: u64,
-    log: &'a mut Stderr,
+    log: &'a mut StderrLog,
     lines: LineBuffer,
     /// Bytes on stdout after the last newline.
     partial_line_bytes: usize,
@@ -53,7 +53,7 @@ pub(super) fn spawn(program: &Program) -> io::Result<Running> {
 
 impl<'a> Process<'a> {
     /// Connects to the pipes of a process from [`spawn`].
-    pub(super) fn new(mut running: Running, log: &'a mut Stderr) -> io::Result<Self> {
+    pub(super) fn new(mut running: Running, log: &'a mut StderrLog) -> io::Result<Self> {
         let (stdin, stdout, stderr) = running.pipes().expect("the process was started with pipes");
         configure(&stdin)?;
         configure(&stdout)?;

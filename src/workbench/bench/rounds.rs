@@ -10,7 +10,7 @@ use super::measurement::Measurement;
 use super::process::{self, Process};
 use super::session::Session;
 use super::settings::{Candidate, Load, Observer, Settings};
-use crate::workbench::driver::stderr::Stderr;
+use crate::workbench::driver::stderr_log::StderrLog;
 use crate::workbench::text::format::with_path;
 
 /// Maximum bytes of a program's log. Many nodes log each message.
@@ -54,7 +54,7 @@ struct Runner<'a> {
     candidate: &'a Candidate,
     settings: &'a Settings,
     observer: &'a dyn Observer,
-    log: Stderr,
+    log: StderrLog,
     profiler: Option<Profiler<'a>>,
     /// One for each stage that has started.
     measurements: Vec<Measurement>,
@@ -64,7 +64,7 @@ impl<'a> Runner<'a> {
     fn new(candidate: &'a Candidate, settings: &'a Settings, observer: &'a dyn Observer) -> io::Result<Self> {
         let logs = &candidate.program.logs;
         fs::create_dir_all(logs).map_err(with_path(logs))?;
-        let log = Stderr::with_limit(&candidate.program, 0, LOG_MAX)?;
+        let log = StderrLog::open(&candidate.program, 0, LOG_MAX)?;
         let start_profiler = |picture| Profiler::start(candidate, picture, settings.time_limit, observer);
         let profiler = candidate.flamegraph.as_deref().map(start_profiler).transpose()?;
         Ok(Self { candidate, settings, observer, log, profiler, measurements: Vec::new() })
@@ -178,7 +178,7 @@ fn start_session<'a>(
     settings: &Settings,
     observer: &'a dyn Observer,
     profiler: Option<&Profiler<'_>>,
-    log: &'a mut Stderr,
+    log: &'a mut StderrLog,
 ) -> Result<Session<'a>, Error> {
     remove_data(candidate);
     let running = profiler.map_or_else(|| process::spawn(&candidate.program), Profiler::spawn)?;

@@ -63,7 +63,7 @@ impl<'a> Session<'a> {
     ) -> Result<Self, Error> {
         let mut session = Self {
             process,
-            network: Network::new(Traffic::new(settings.mix, settings.echo_size)),
+            network: Network::new(Traffic::new(settings.mix, settings.rpcs.clone(), settings.echo_size)),
             observer,
             started: Instant::now(),
             timeout: settings.timeout.max(INIT_TIMEOUT),
@@ -396,15 +396,15 @@ impl<'a> Session<'a> {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    use std::{env, fs, io, process};
+    use std::{env, fs, process};
 
     use super::*;
     use crate::workbench::bench::pacer::WINDOW_MAX;
     use crate::workbench::bench::process::spawn;
-    use crate::workbench::bench::settings::Candidate;
+    use crate::workbench::bench::settings::NoObserver;
     use crate::workbench::bench::traffic::Mix;
-    use crate::workbench::driver::stderr::Stderr;
-    use crate::workbench::processes::Program;
+    use crate::workbench::driver::program::Program;
+    use crate::workbench::driver::stderr_log::StderrLog;
 
     /// More than fit into a window, or into both pipes.
     const REQUESTS: u64 = WINDOW_MAX as u64 + 1000;
@@ -414,18 +414,6 @@ mod tests {
         r#"s/"node_id.*\],//; s/^[^,]*,"src":("c."),"dest":"n0"/{"src":"n0","dest":\1/;"#,
         r#"s/","msg_id":/_ok","in_reply_to":/"#
     );
-
-    struct NoObserver;
-
-    impl Observer for NoObserver {
-        fn on_load(&self, _: &Candidate, _: Load) {}
-
-        fn on_flamegraph(&self, _: &Candidate) {}
-
-        fn on_tick(&self) -> io::Result<()> {
-            Ok(())
-        }
-    }
 
     /// Sends bursts of `length` until one ends early, and then a flood. The node runs `script` on each response.
     fn flood(name: &str, length: u64, script: &str) -> Result<Measurement, Error> {
@@ -442,6 +430,7 @@ mod tests {
         let minute = Duration::from_secs(60);
         let settings = Settings {
             mix: Mix::Echo,
+            rpcs: Mix::Echo.workload().rpcs(),
             echo_size: 100,
             loads: Vec::new(),
             time_limit: minute,
@@ -449,7 +438,7 @@ mod tests {
             timeout: minute,
         };
 
-        let mut log = Stderr::with_limit(&program, 0, 1000).unwrap();
+        let mut log = StderrLog::open(&program, 0, 1000).unwrap();
         let process = Process::new(spawn(&program).unwrap(), &mut log).unwrap();
         let mut session = Session::start(process, &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;

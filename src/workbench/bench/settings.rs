@@ -7,12 +7,15 @@ use std::{fmt, io};
 use serde::Serialize;
 
 use super::traffic::Mix;
-use crate::workbench::processes::Program;
+use crate::workbench::driver::program::Program;
 use crate::workbench::text::format::{brief, thousands};
+use crate::workbench::workload::Rpc;
 
 /// The settings that all programs of a benchmark share.
 pub(crate) struct Settings {
     pub mix: Mix,
+    /// The requests of the mix's workload, with their responses.
+    pub rpcs: Vec<&'static Rpc>,
     /// Bytes of an echo request, with its newline.
     pub echo_size: usize,
     /// If this is empty, the loads are a flood, a closed loop, and rates below the flood's throughput.
@@ -73,4 +76,19 @@ pub(crate) trait Observer {
 
     /// Called several times a second. An error ends the benchmark.
     fn on_tick(&self) -> io::Result<()>;
+}
+
+/// Ignores the progress.
+#[cfg(any(test, feature = "internals"))]
+pub(super) struct NoObserver;
+
+#[cfg(any(test, feature = "internals"))]
+impl Observer for NoObserver {
+    fn on_load(&self, _: &Candidate, _: Load) {}
+
+    fn on_flamegraph(&self, _: &Candidate) {}
+
+    fn on_tick(&self) -> io::Result<()> {
+        Ok(())
+    }
 }

@@ -12,7 +12,7 @@ use fastrand::Rng;
 use super::error::MessageError;
 use crate::json::text::excerpt;
 use crate::json::value::Value;
-use crate::workbench::workload::{self, Reply, Rpc, Workload};
+use crate::workbench::workload::{Reply, Rpc};
 
 /// The allowed bytes of an echo request.
 pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
@@ -64,19 +64,6 @@ impl Mix {
         Self::Kafka,
         Self::TxnRwRegister,
     ];
-
-    pub(crate) fn workload(self) -> &'static dyn Workload {
-        match self {
-            Self::Echo => &workload::echo::Echo,
-            Self::UniqueIds => &workload::unique_ids::UniqueIds,
-            Self::Broadcast => &workload::broadcast::Broadcast,
-            Self::GCounter => &workload::counter::GCounter,
-            Self::PnCounter => &workload::counter::PnCounter,
-            Self::LinKv => &workload::lin_kv::LinKv,
-            Self::Kafka => &workload::kafka::Kafka,
-            Self::TxnRwRegister => &workload::rw_register::RwRegister,
-        }
-    }
 
     /// Whether a request depends on earlier responses. Such a request cannot be prepared for a burst.
     pub(super) const fn follows_responses(self) -> bool {
@@ -132,10 +119,10 @@ struct LogEntry {
 }
 
 impl Traffic {
-    pub(super) fn new(mix: Mix, echo_size: usize) -> Self {
+    pub(super) fn new(mix: Mix, rpcs: Vec<&'static Rpc>, echo_size: usize) -> Self {
         Self {
             mix,
-            rpcs: mix.workload().rpcs(),
+            rpcs,
             rng: Rng::with_seed(0),
             padding: ('a'..='z').cycle().take(echo_size - ECHO_FRAME).collect(),
             topology: None,
@@ -310,8 +297,14 @@ mod tests {
 
     use super::*;
 
+    impl Traffic {
+        pub(in crate::workbench::bench) fn of(mix: Mix, echo_size: usize) -> Self {
+            Self::new(mix, mix.workload().rpcs(), echo_size)
+        }
+    }
+
     fn kinds(mix: Mix, count: u64) -> impl Iterator<Item = &'static str> {
-        let mut traffic = Traffic::new(mix, 100);
+        let mut traffic = Traffic::of(mix, 100);
         traffic.acknowledged = Some(LogEntry { key: 0, offset: 0 });
         (1..=count).map(move |number| {
             let msg_id = MsgId { number, digits: &number.to_string() };
@@ -329,7 +322,7 @@ mod tests {
 
     #[test]
     fn requests_have_the_same_types_after_a_rewind() {
-        let mut traffic = Traffic::new(Mix::Broadcast, 100);
+        let mut traffic = Traffic::of(Mix::Broadcast, 100);
         let write = |traffic: &mut Traffic, numbers: RangeInclusive<u64>| -> Vec<_> {
             numbers
                 .map(|number| traffic.write_fields(MsgId { number, digits: "" }, &mut Vec::new()).request)

@@ -21,7 +21,7 @@ mod originals;
 #[cfg(unix)]
 pub mod processes;
 #[cfg(unix)]
-mod program;
+pub(crate) mod program;
 #[cfg(unix)]
 pub(crate) mod running;
 mod scripted;
@@ -37,7 +37,9 @@ mod stalls;
 #[cfg(unix)]
 pub(crate) mod start_error;
 #[cfg(unix)]
-pub(crate) mod stderr;
+mod stderr;
+#[cfg(unix)]
+pub(crate) mod stderr_log;
 #[cfg(unix)]
 mod storage;
 #[cfg(all(unix, feature = "cli"))]

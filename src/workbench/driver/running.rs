@@ -89,7 +89,6 @@ impl Running {
     }
 
     /// Returns the process and its children: all processes in its group or with its mark.
-    #[cfg(feature = "cli")]
     pub(crate) fn processes(&self) -> impl Iterator<Item = Pid> {
         find_processes(|folder| {
             super::load::group(folder) == Some(self.group()) || has_mark(folder, &self.mark)

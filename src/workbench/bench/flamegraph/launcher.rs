@@ -8,8 +8,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::{fs, io, thread};
 
 use crate::workbench::bench::process;
+use crate::workbench::driver::program::Program;
 use crate::workbench::driver::running::Running;
-use crate::workbench::processes::Program;
 use crate::workbench::text::format::with_path;
 
 /// The thread ends when this is dropped.

@@ -14,12 +14,11 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
 
-use serde::Serialize;
-
 use self::launcher::Launcher;
 use self::perf::{DATA_MIB_MAX, Inlined, Recording};
 use self::stacks::Stacks;
 pub(crate) use self::symbols::missing_symbols;
+use super::figures::Flamegraph;
 use super::settings::{Candidate, Observer};
 use crate::workbench::driver::running::Running;
 use crate::workbench::text::format::with_path;
@@ -32,16 +31,6 @@ const READ_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A picture with fewer samples gets a note.
 const FEW_SAMPLES: usize = 100;
-
-/// The result of profiling one program. The names of the fields are those of `--json`.
-#[derive(Serialize)]
-pub(crate) struct Flamegraph {
-    /// The name of the picture in the folder of the report. `None` without samples.
-    pub file: Option<String>,
-    pub samples: usize,
-    /// What the picture lacks, and the remedies.
-    pub notes: Vec<String>,
-}
 
 /// Profiles all processes of one candidate.
 pub(super) struct Profiler<'a> {

@@ -6,9 +6,9 @@
     reason = "pixels and exponents are small"
 )]
 
-use super::table::time;
 use crate::json::text::beginning;
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
+use crate::workbench::bench::table::time;
 use crate::workbench::text::chart::{COLOURS, Scale, float};
 use crate::workbench::text::format::brief;
 use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE};

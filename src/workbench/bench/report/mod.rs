@@ -2,8 +2,6 @@
 
 mod chart;
 mod page;
-mod table;
-mod text;
 
 use std::io;
 use std::path::Path;
@@ -13,10 +11,11 @@ use serde_json::{Value, json};
 use super::error::Failure;
 use super::figures::ProgramFigures;
 use super::settings::Settings;
+use super::text;
 use super::traffic::Mix;
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::files::write_texts;
-use crate::workbench::text::format::{printable, thousands};
+use crate::workbench::text::format::thousands;
 
 pub(crate) struct Report<'a> {
     pub settings: &'a Settings,
@@ -30,11 +29,7 @@ impl Report<'_> {
 
     /// Returns the report for a terminal with this number of columns.
     pub(crate) fn text(&self, columns: usize) -> String {
-        let lines = match &self.outcome {
-            Ok(programs) => text::figures(&self.title(), programs, columns),
-            Err(failure) => text::failure(&self.title(), failure),
-        };
-        lines.iter().map(|line| printable(line) + "\n").collect()
+        text::report(&self.title(), self.outcome.as_deref(), columns)
     }
 
     /// Returns the names of the flamegraphs in the folder of the report.

@@ -3,10 +3,9 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart;
-use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
-use crate::workbench::bench::figures::ProgramFigures;
-use crate::workbench::bench::flamegraph::Flamegraph;
+use crate::workbench::bench::figures::{Flamegraph, ProgramFigures};
+use crate::workbench::bench::table::{self, HEADINGS};
 use crate::workbench::report::html::{bullet_list, head, list_link, output_lines, version_note};
 use crate::workbench::text::format::{counted, printable};
 

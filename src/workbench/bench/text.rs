@@ -2,9 +2,10 @@
 
 use std::array;
 
+use super::error::Failure;
+use super::figures::ProgramFigures;
 use super::table::{self, HEADINGS, Row};
-use crate::workbench::bench::error::Failure;
-use crate::workbench::bench::figures::ProgramFigures;
+use crate::workbench::text::format::printable;
 
 const INDENT: &str = "  ";
 
@@ -14,8 +15,16 @@ const NARROW_HEADINGS: [[&str; HEADINGS.len()]; 2] = [
     ["load", "messages/s", "message", "p50", "p90", "p99", "p99.9", "max"],
 ];
 
-/// `columns` is the width for the tables. Sentences can be wider.
-pub(super) fn figures(title: &str, programs: &[ProgramFigures], columns: usize) -> Vec<String> {
+/// Returns the figures or the failure. `columns` is the width for the tables. Sentences can be wider.
+pub(super) fn report(title: &str, outcome: Result<&[ProgramFigures], &Failure>, columns: usize) -> String {
+    let lines = match outcome {
+        Ok(programs) => figures(title, programs, columns),
+        Err(error) => failure(title, error),
+    };
+    lines.iter().map(|line| printable(line) + "\n").collect()
+}
+
+fn figures(title: &str, programs: &[ProgramFigures], columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for program in programs {
         let rows: Vec<_> = program.loads.iter().map(table::row).collect();
@@ -36,7 +45,7 @@ pub(super) fn figures(title: &str, programs: &[ProgramFigures], columns: usize) 
     lines
 }
 
-pub(super) fn failure(title: &str, failure: &Failure) -> Vec<String> {
+fn failure(title: &str, failure: &Failure) -> Vec<String> {
     let mut lines = vec![format!("{title}: {}: INVALID", failure.program), format!("  {}", failure.error)];
     if !failure.stderr.is_empty() {
         lines.push("last lines on stderr:".to_owned());

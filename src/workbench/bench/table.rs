@@ -2,8 +2,8 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and bytes are below 2^53")]
 
-use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
-use crate::workbench::bench::settings::Load;
+use super::figures::{LoadFigures, ProgramFigures};
+use super::settings::Load;
 use crate::workbench::text::format::{brief, list, thousands};
 
 pub(super) const HEADINGS: [&str; 8] =
