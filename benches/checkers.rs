@@ -2,6 +2,8 @@
 //!
 //! `cargo bench --bench checkers`. The histories are valid, so the checkers search all of them for cycles.
 
+mod settings;
+
 use std::collections::HashMap;
 use std::hint::black_box;
 
@@ -70,7 +72,6 @@ fn check(transactions: &mut Transactions, has_lists: bool) -> Verdict {
 fn transactions(criterion: &mut Criterion) {
     for (name, has_lists) in [("txn-list-append", true), ("txn-rw-register", false)] {
         let mut group = criterion.benchmark_group(name);
-        group.sample_size(10);
         for count in [100_000, 1_000_000] {
             group.throughput(Throughput::Elements(count as u64));
             let whole = history(count, has_lists);
@@ -96,5 +97,5 @@ fn peak_memory() -> u64 {
     1_024 * kilobytes.unwrap_or_default()
 }
 
-criterion_group!(benches, transactions);
+criterion_group!(name = benches; config = settings::criterion(); targets = transactions);
 criterion_main!(benches);

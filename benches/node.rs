@@ -2,6 +2,8 @@
 //!
 //! `cargo bench --bench node`. `perf/traffic/run` compares whole nodes.
 
+mod settings;
+
 use std::hint::black_box;
 use std::io::{BufRead, BufReader, Write};
 
@@ -223,5 +225,5 @@ fn encode(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, answer_a_read, cut_lines, answer_an_echo, proxy, encode);
+criterion_group!(name = benches; config = settings::criterion(); targets = answer_a_read, cut_lines, answer_an_echo, proxy, encode);
 criterion_main!(benches);

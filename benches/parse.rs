@@ -4,6 +4,8 @@
 //! simd-json's index. They are compared with simd-json's tape, which would still have to be searched, and with
 //! `serde_json` and `sonic-rs`, which read into borrowed structs.
 
+mod settings;
+
 use std::borrow::Cow;
 use std::hint::black_box;
 
@@ -94,5 +96,5 @@ fn read_a_line(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, read_a_line);
+criterion_group!(name = benches; config = settings::criterion(); targets = read_a_line);
 criterion_main!(benches);

@@ -4,6 +4,8 @@
 //! until its deadline) and in a `BTreeMap`, and calls in the table of pending calls and in a `HashMap`. Calls have a
 //! timeout of one second, and virtual time passes such that the number of pending calls stays the same.
 
+mod settings;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::hint::black_box;
@@ -230,5 +232,5 @@ fn tables(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, calls, tables);
+criterion_group!(name = benches; config = settings::criterion(); targets = calls, tables);
 criterion_main!(benches);

@@ -2,6 +2,8 @@
 //!
 //! `cargo bench --bench simulator`. Each run simulates ten seconds.
 
+mod settings;
+
 use std::hint::black_box;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
@@ -28,7 +30,6 @@ fn run(workload: &'static dyn Workload, node: &str) -> World {
 
 fn worlds(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("ten seconds of five nodes");
-    group.sample_size(20);
     let by_name = |name| workload::by_name(name).expect("the workload exists");
     let others = own::OTHERS.map(|other| (by_name(other.workload), other.name));
     for (workload, node) in
@@ -49,5 +50,5 @@ fn worlds(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, worlds);
+criterion_group!(name = benches; config = settings::criterion(); targets = worlds);
 criterion_main!(benches);

@@ -4,6 +4,8 @@
 //!
 //! `cargo bench -p benches --bench typed`
 
+mod settings;
+
 use std::collections::BTreeSet;
 use std::hint::black_box;
 use std::io::Write as _;
@@ -202,5 +204,5 @@ fn broadcasts(criterion: &mut Criterion) {
     });
 }
 
-criterion_group!(benches, echoes, broadcasts);
+criterion_group!(name = benches; config = settings::criterion(); targets = echoes, broadcasts);
 criterion_main!(benches);

@@ -2,7 +2,9 @@
 //!
 //! 1, 1,000 or 1,000,000 timers are pending, with deadlines 0.1 to 5 s ahead.
 //!
-//! `cargo bench --bench wheel -- --warm-up-time 1 --measurement-time 2 --sample-size 20`
+//! `cargo bench --bench wheel`
+
+mod settings;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashSet};
@@ -203,5 +205,5 @@ fn timers(criterion: &mut Criterion) {
     group!(criterion, "insert+expire", expire);
 }
 
-criterion_group!(benches, timers);
+criterion_group!(name = benches; config = settings::criterion(); targets = timers);
 criterion_main!(benches);

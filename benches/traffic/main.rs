@@ -3,6 +3,9 @@
 //!
 //! `cargo bench -p traffic-bench`. `perf/traffic/run` compares the same kinds with other libraries.
 
+#[path = "../settings.rs"]
+mod settings;
+
 use criterion::{BatchSize, Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use messenger::Instant;
 use messenger::node::Node;
@@ -14,7 +17,6 @@ use traffic::store::{Store, Untagged};
 
 fn handle_traffic(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("traffic");
-    group.sample_size(20);
     for kind in Kind::all() {
         // Enough requests that learning their templates hardly counts.
         let requests = 2 * kind.requests;
@@ -62,5 +64,5 @@ fn measure<H: messenger::Handler>(
     bencher.iter_batched_ref(new_node, feed, BatchSize::PerIteration);
 }
 
-criterion_group!(benches, handle_traffic);
+criterion_group!(name = benches; config = settings::criterion(); targets = handle_traffic);
 criterion_main!(benches);
