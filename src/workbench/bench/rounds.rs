@@ -19,8 +19,11 @@ const LOG_MAX: u64 = 1 << 20;
 /// Time after the last response of a turn in which a duplicate is still detected.
 const LINGER_TIME: Duration = Duration::from_millis(50);
 
-/// The default rates, as fractions of the flood's throughput.
+/// The default rates, as fractions of the [`rate_limit`].
 const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
+
+/// The part of its own capacity that the driver uses for default rates. With the rest, it catches up after a delay.
+const DRIVER_SHARE: f64 = 0.5;
 
 /// Measures the candidates in turns. Returns the figures of all, or the first failure of a node.
 ///
@@ -136,8 +139,7 @@ impl Drop for Runner<'_> {
 /// A part of a turn with one load.
 enum Stage {
     Fixed(Load),
-    /// An open loop at this fraction of the throughput that the first stage had in the first round. An open loop has
-    /// no bursts, so that throughput counts only as far as the driver can handle it without them.
+    /// An open loop at this fraction of the first stage's [`rate_limit`].
     Relative(f64),
 }
 
@@ -146,10 +148,7 @@ impl Stage {
         match *self {
             Self::Fixed(load) => load,
             Self::Relative(fraction) => {
-                let flood = &earlier[0];
-                let throughput =
-                    flood.rounds[0].throughput().min(flood.rate_without_bursts.unwrap_or(f64::MAX));
-                Load::Open { rate: round_to_two_digits(fraction * throughput) }
+                Load::Open { rate: round_to_two_digits(fraction * rate_limit(&earlier[0])) }
             }
         }
     }
@@ -161,6 +160,15 @@ impl Stage {
             Self::Relative(_) => 2,
         }
     }
+}
+
+/// Returns the requests per second that both the node and the driver can handle, from the first round of a flood.
+fn rate_limit(flood: &Measurement) -> f64 {
+    let round = &flood.rounds[0];
+    // An open loop has no bursts.
+    let driver_capacity =
+        flood.rate_without_bursts.unwrap_or_else(|| 1e6 / round.micros_per_response(round.driver_cpu));
+    round.throughput().min(DRIVER_SHARE * driver_capacity)
 }
 
 fn stages(settings: &Settings) -> Vec<Stage> {
@@ -197,4 +205,27 @@ fn time_until(deadline: Instant) -> Duration {
 fn round_to_two_digits(value: f64) -> f64 {
     let unit = 10_f64.powf(value.log10().floor() - 1.0);
     (value / unit).round() * unit
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::bench::measurement::Round;
+
+    #[test]
+    fn a_default_rate_is_below_the_flood_and_below_half_of_the_drivers_capacity() {
+        for (driver_millis, rate_without_bursts, rate) in
+            [(0, None, 900.0), (500, None, 900.0), (1000, None, 450.0), (100, Some(600.0), 270.0)]
+        {
+            let round = Round {
+                responses: 1000,
+                elapsed: Duration::from_secs(1),
+                node_cpu: None,
+                driver_cpu: Duration::from_millis(driver_millis),
+            };
+            let flood =
+                Measurement { rounds: vec![round], rate_without_bursts, ..Measurement::new(Load::Flood) };
+            assert_eq!(Stage::Relative(0.9).load(&[flood]), Load::Open { rate });
+        }
+    }
 }
