@@ -99,7 +99,6 @@ fn an_echo_allocates_nothing() {
     }
 }
 
-#[cfg(feature = "serde")]
 mod typed {
     use messenger::messages::echo;
     use messenger::{Value, handler_fn};

@@ -58,20 +58,20 @@ mod tests {
 
     #[test]
     fn all_parents_of_a_folder_are_synced() {
+        let folder = Path::new(".").canonicalize().unwrap();
         let mut synced = Vec::new();
         let sync = |parent: &Path| {
             synced.push(parent.to_owned());
             Ok(())
         };
-        sync_parents("src/store".as_ref(), sync).unwrap();
+        sync_parents(&folder, sync).unwrap();
 
-        let parent = Path::new("src").canonicalize().unwrap();
-        assert_eq!(synced, parent.ancestors().collect::<Vec<_>>());
+        assert_eq!(synced, folder.ancestors().skip(1).collect::<Vec<_>>());
     }
 
     #[test]
     fn an_unreadable_parent_is_skipped_and_a_failed_sync_is_an_error() {
-        let fail_with = |kind: ErrorKind| sync_parents("src".as_ref(), |_| Err(kind.into()));
+        let fail_with = |kind: ErrorKind| sync_parents(".".as_ref(), |_| Err(kind.into()));
         assert!(fail_with(ErrorKind::PermissionDenied).is_ok());
         assert!(fail_with(ErrorKind::StorageFull).is_err());
     }

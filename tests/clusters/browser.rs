@@ -508,7 +508,7 @@ fn keys_select_the_operations_around_a_message() {
 #[test]
 #[ignore = "slow"]
 fn the_events_of_sockets_are_listed_on_request() {
-    const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
+    const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/sockets.py");
 
     let (Some(browser), Some(python)) = (browser(), crate::support::interpreter()) else { return };
     let store = folder("sockets-page");

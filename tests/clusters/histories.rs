@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::{BufReader, Read};
-use std::path::Path;
 
 use clojure_reader::edn::{self, Edn};
 use flate2::read::GzDecoder;
@@ -24,6 +23,8 @@ use messenger::workbench::workload::unique_ids::UniqueIds;
 use messenger::workbench::workload::{self, Workload};
 use serde_json::Value;
 
+use crate::support::repository;
+
 fn read(text: &str, workload: &dyn Workload) -> Result<Vec<Invocation>, ReadError> {
     history_file::read(text.as_bytes(), workload, Limits::default())
 }
@@ -39,7 +40,7 @@ fn check(history: &[Invocation], workload: &dyn Workload) -> (Verdict, Vec<Strin
 
 /// Returns Maelstrom's histories, except those of transactions, with their verdicts and anomalies.
 fn recorded() -> Vec<(String, &'static dyn Workload, Verdict, Vec<String>)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories");
+    let folder = repository().join("tests/data/histories");
     let mut recorded = Vec::new();
     for entry in fs::read_dir(&folder).unwrap() {
         let path = entry.unwrap().path();

@@ -18,6 +18,8 @@ use messenger::workbench::workload;
 use messenger::workbench::world::World;
 use serde_json::{Value, json};
 
+use crate::support::{messenger_path, repository};
+
 /// Appends all Rust files below a folder.
 fn sources(folder: &Path, text: &mut String) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
@@ -122,7 +124,7 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
 fn every_difference_has_a_test() {
     let mut tests = String::new();
     for folder in ["src", "tests"] {
-        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut tests).unwrap();
+        sources(&repository().join(folder), &mut tests).unwrap();
     }
     let page: Vec<&str> = include_str!("../../docs/maelstrom.md").lines().collect();
     let is_rule = |line: &str| line.starts_with("| --- |");
@@ -258,7 +260,7 @@ fn nodes_start_in_the_folder_of_the_test() {
     use std::os::unix::fs::PermissionsExt as _;
 
     let folder = crate::support::folder("working-directory");
-    let (folder, messenger) = (folder.canonicalize().unwrap(), env!("CARGO_BIN_EXE_messenger"));
+    let (folder, messenger) = (folder.canonicalize().unwrap(), messenger_path());
     fs::write(folder.join("node"), format!("#!/bin/sh\npwd -P >&2\nexec '{messenger}'\n")).unwrap();
     fs::set_permissions(folder.join("node"), fs::Permissions::from_mode(0o755)).unwrap();
     let test = ["test", "-w", "echo", "--bin", "node", "--node-count", "1", "--time-limit", "1"];

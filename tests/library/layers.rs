@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use crate::support::repository;
+
 /// The layers of `src`, from the bottom up. Each may import those before it.
 const LAYERS: [&str; 20] = [
     "time",
@@ -178,7 +180,7 @@ fn imports(module: &str, code: &str, files: &BTreeMap<String, String>) -> BTreeS
 #[test]
 fn layers_import_downward_only_and_without_cycles() {
     let mut files = BTreeMap::new();
-    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
+    sources(&repository().join("src"), "", &mut files);
     let layer = |module: &str| {
         let place = LAYERS.iter().position(|layer| Some(*layer) == module.split("::").next());
         place.unwrap_or_else(|| panic!("{module} is in no layer"))
@@ -210,7 +212,7 @@ fn layers_import_downward_only_and_without_cycles() {
 #[test]
 fn the_folders_of_the_workbench_import_downward_only() {
     let mut files = BTreeMap::new();
-    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
+    sources(&repository().join("src"), "", &mut files);
     let level = |module: &str| {
         let folder = module.strip_prefix("workbench::")?.split("::").next()?;
         let level = WORKBENCH.iter().position(|known| *known == folder);
@@ -247,7 +249,7 @@ fn the_architecture_page_lists_the_layers_from_the_bottom_up() {
 #[test]
 fn only_the_shells_need_unix() {
     let mut files = BTreeMap::new();
-    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
+    sources(&repository().join("src"), "", &mut files);
     let needs_unix = |text: &str| {
         ["mio::", "rustix::", "signal_hook", "os::unix", "os::fd"].iter().any(|word| text.contains(word))
     };

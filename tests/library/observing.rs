@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::one_node::{OneNode as _, n1};
-use crate::support::{INIT, INIT_OK, Node, answers, echo, folder, kill, messenger, run};
+use crate::support::{INIT, INIT_OK, Node, answers, echo, folder, kill, messenger, messenger_path, run};
 use messenger::nodes::course::Messenger;
 use messenger::workbench::TestCluster;
 use serde_json::{Value, json};
@@ -299,11 +299,7 @@ fn nodes_can_append_to_the_same_trace_file() {
 #[test]
 fn a_full_disk_cuts_the_trace_and_the_missing_lines_are_counted() {
     let file = folder("full-disk").join("trace");
-    let script = format!(
-        "trap '' XFSZ; ulimit -f 8; exec {} --trace {}",
-        env!("CARGO_BIN_EXE_messenger"),
-        file.display()
-    );
+    let script = format!("trap '' XFSZ; ulimit -f 8; exec {} --trace {}", messenger_path(), file.display());
     let mut command = Command::new("bash");
     command.args(["-c", &script]);
     let lines: String = (1..=100).map(|n| echo(n, "1") + "\n").collect();

@@ -15,13 +15,13 @@ use messenger::workbench::TestCluster;
 use messenger::{Config, Duration};
 use serde_json::{Value, json};
 
-use crate::support::folder;
+use crate::support::{folder, repository};
 
 const VERSIONS: [&str; 3] = ["406e9b6", "b64a6d1", "0fd28b9"];
 const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
 fn sample(version: &str, kind: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/formats/{version}/clusters/{kind}"))
+    repository().join(format!("tests/data/formats/{version}/clusters/{kind}"))
 }
 
 /// Each acknowledged `request` with its `response`.

@@ -1,10 +1,10 @@
 //! A node as a process, over real pipes.
 #![allow(dead_code, unused_imports, reason = "each test program uses a part of this")]
 
+mod programs;
 mod sample;
 pub mod watchdog;
 
-use std::collections::BTreeSet;
 use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -12,13 +12,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Output, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{LazyLock, Mutex, PoisonError};
 use std::thread;
 
 use serde_json::Value;
 
+pub use self::programs::{cargo, example, messenger_path, repository};
 pub use self::sample::{has_all_seeds, sample};
 pub use self::watchdog::watch;
 
@@ -26,7 +27,7 @@ pub const INIT: &str = r#"{"id":0,"src":"c0","dest":"n1","body":{"type":"init","
 pub const INIT_OK: &str = r#"{"src":"n1","dest":"c0","body":{"type":"init_ok","in_reply_to":1,"msg_id":0}}"#;
 
 pub fn messenger(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_messenger"));
+    let mut command = Command::new(messenger_path());
     command.args(args);
     command
 }
@@ -187,19 +188,6 @@ impl Drop for Node {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-/// The command for a program of `examples` or `tests/nodes`. Builds it, because `cargo test --test NAME` does not.
-pub fn example(name: &str) -> Command {
-    static BUILT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    // A failed build of one program fails no test of another.
-    let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
-    if !built.contains(name) {
-        let args = ["build", "--quiet", "--profile", "test", "--example", name];
-        assert!(Command::new(env!("CARGO")).args(args).status().unwrap().success());
-        built.insert(name.to_owned());
-    }
-    Command::new(Path::new(env!("CARGO_BIN_EXE_messenger")).with_file_name("examples").join(name))
 }
 
 /// Writes a Python program. Returns `None` if Python is [missing].

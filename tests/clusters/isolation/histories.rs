@@ -12,6 +12,8 @@ use messenger::workbench::verdict::Judgement;
 use messenger::workbench::workload;
 use serde_json::Value;
 
+use crate::support::repository;
+
 fn check(path: &Path, expected: &Value) -> Judgement {
     let names: Vec<&str> =
         expected["models"].as_array().unwrap().iter().map(|name| name.as_str().unwrap()).collect();
@@ -26,7 +28,7 @@ fn check(path: &Path, expected: &Value) -> Judgement {
 
 #[test]
 fn transactions_of_maelstrom_get_the_same_verdict() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories");
+    let folder = repository().join("tests/data/histories");
     let (mut wrong, mut checked) = (Vec::new(), 0);
     let mut paths: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();

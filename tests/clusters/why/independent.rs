@@ -2,7 +2,7 @@
 //!
 //! `REASONS_SEEDS=50` checks more seeds than the first.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
 
@@ -12,7 +12,7 @@ use messenger::workbench::workload::list_append::ListAppend;
 
 use super::*;
 use crate::isolation::broken_nodes::write_skew;
-use crate::support::{folder, interpreter};
+use crate::support::{folder, interpreter, repository};
 
 const CUT: &str = "partition n0,n1|n2 at 1s for 1s";
 const KILL: &str = "kill n1 at 1s for 500ms";
@@ -85,7 +85,7 @@ impl Reports {
 
     /// The exit status and the output of the script. `None` if Python is missing.
     fn check(&self) -> Option<(bool, String)> {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reasons.py");
+        let script = repository().join("tests/reasons.py");
         let output = Command::new(interpreter()?).arg(script).args(&self.written).output().unwrap();
         Some((output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap()))
     }

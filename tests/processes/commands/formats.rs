@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
-use crate::support::{Node, folder, messenger, run};
+use crate::support::{Node, folder, messenger, repository, run};
 
 fn samples(kind: &str) -> Vec<PathBuf> {
-    let versions = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats")).unwrap();
+    let versions = fs::read_dir(repository().join("tests/data/formats")).unwrap();
     let folders = versions.map(|version| fs::read_dir(version.unwrap().path().join(kind)).unwrap());
     let samples: Vec<_> = folders.flatten().map(|sample| sample.unwrap().path()).collect();
     assert!(!samples.is_empty());

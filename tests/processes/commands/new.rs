@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
-use crate::support::{SIM, example, folder, installed, messenger, python, run};
+use crate::support::{SIM, example, folder, installed, messenger, python, repository, run};
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
@@ -124,8 +124,8 @@ fn a_node_in_rust_is_valid() {
     let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml")).unwrap().parse().unwrap();
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-node"));
     let dependency = &manifest["dependencies"]["messenger"];
-    assert_eq!(dependency["package"].as_str(), Some(env!("CARGO_PKG_NAME")));
-    assert_eq!(dependency["path"].as_str(), Some(env!("CARGO_MANIFEST_DIR")));
+    assert_eq!(dependency["package"].as_str(), Some("maelstrom-messenger"));
+    assert_eq!(dependency["path"].as_str(), repository().to_str());
     assert_eq!(dependency["default-features"].as_bool(), Some(false));
     assert_eq!(dependency["features"].as_array().unwrap(), &["serde".into()]);
     assert_eq!(manifest["profile"]["release"]["lto"].as_str(), Some("fat"));
@@ -133,7 +133,7 @@ fn a_node_in_rust_is_valid() {
 
 #[test]
 fn a_node_in_rust_can_use_a_local_copy_of_the_library() {
-    let (parent, clone) = (folder("clone"), env!("CARGO_MANIFEST_DIR"));
+    let (parent, clone) = (folder("clone"), repository().to_str().unwrap());
     let create = |lang: &str, path: &str| {
         let folder = parent.join(lang);
         run(messenger(&["new", folder.to_str().unwrap(), "--lang", lang, "--path", path]), b"")

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::geteuid;
 use serde_json::{Value, json};
 
-use crate::support::{HAS_TRACER, messenger, numbered_folder, run, run_in, run_text};
+use crate::support::{HAS_TRACER, messenger, messenger_path, numbered_folder, run, run_in, run_text};
 
 /// The build adds a line to the file `builds`.
 const PROGRAM: &str =
@@ -20,7 +20,7 @@ const SHORT_TEST: &str = "workload = \"echo\"\ntime-limit = 0.1\nrate = 200\nnod
 fn project(text: impl AsRef<[u8]>) -> PathBuf {
     let folder = numbered_folder();
     fs::write(folder.join("messenger.toml"), text).unwrap();
-    symlink(env!("CARGO_BIN_EXE_messenger"), folder.join("node")).unwrap();
+    symlink(messenger_path(), folder.join("node")).unwrap();
     folder
 }
 
@@ -169,7 +169,7 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
 
     fs::create_dir_all(folder.join("class/ada")).unwrap();
     fs::write(folder.join("class/ada/messenger.toml"), "not TOML").unwrap();
-    symlink(env!("CARGO_BIN_EXE_messenger"), folder.join("class/ada/node")).unwrap();
+    symlink(messenger_path(), folder.join("class/ada/node")).unwrap();
     assert_eq!(used_keys(&folder, "grade suite.toml --submissions class --bin ./node"), "no key applies");
     assert!(run_in(&folder, "grade suite.toml --submissions class", 254).contains("--bin <FILE>"));
     assert_eq!(builds(&folder), 1);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clojure_reader::edn::{self, Edn};
 
-use crate::support::{self, folder, messenger, run, run_text, watch};
+use crate::support::{self, folder, messenger, messenger_path, run, run_text, watch};
 use crate::test::workbench::{outcome, test};
 
 const VALID: &str = "Everything looks good! ヽ(‘ー`)ノ";
@@ -223,7 +223,7 @@ fn a_folder_called_latest_is_renamed() {
 fn a_program_called_maelstrom_behaves_like_it() {
     let folder = folder("maelstrom");
     let program = folder.join("maelstrom");
-    symlink(env!("CARGO_BIN_EXE_messenger"), &program).unwrap();
+    symlink(messenger_path(), &program).unwrap();
     let call = |args: &[&str]| {
         let output = Command::new(&program).args(args).current_dir(&folder).output().unwrap();
         (output.status.code(), text(&output.stdout) + &text(&output.stderr))
@@ -293,11 +293,8 @@ fn serve_serves_only_the_reports() {
 
 /// Runs a shell script with `messenger` as `$0`.
 fn shell(folder: &Path, script: &str) -> (Option<i32>, String) {
-    let output = Command::new("bash")
-        .args(["-c", script, env!("CARGO_BIN_EXE_messenger")])
-        .current_dir(folder)
-        .output()
-        .unwrap();
+    let output =
+        Command::new("bash").args(["-c", script, messenger_path()]).current_dir(folder).output().unwrap();
     (output.status.code(), text(&output.stdout) + &text(&output.stderr))
 }
 

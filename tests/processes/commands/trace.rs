@@ -1,10 +1,10 @@
 //! `messenger trace`: the log and the drawing of the trace files of several nodes.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 
-use crate::support::{folder, messenger, run_text};
+use crate::support::{folder, messenger, repository, run_text};
 use messenger::wire::lines::Line;
 use messenger::workbench::trace::recording::Recording;
 use roxmltree::Document;
@@ -342,7 +342,7 @@ fn a_file_that_is_no_trace_gets_one_error() {
 /// If this fails, update the drawing with `messenger trace`.
 #[test]
 fn the_drawing_in_the_docs_is_up_to_date() {
-    let example = |file: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/trace").join(file);
+    let example = |file: &str| repository().join("tests/data/trace").join(file);
     let traces = Traces::of("docs", &[]);
     let svg = traces.svg(&[example("n1.jsonl").to_str().unwrap(), example("n2.jsonl").to_str().unwrap()]);
     assert!(svg == fs::read_to_string(example("diagram.svg")).unwrap());

@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::run_text;
+use crate::support::{messenger_path, run_text};
 
 const PAGE: &str = include_str!("../../../docs/course.md");
 const SUITE: &str = include_str!("../../../src/workbench/grade/suites/the-messenger.toml");
@@ -26,7 +26,7 @@ fn each_task_has_a_section() {
 
 #[test]
 fn each_command_prints_the_shown_output() {
-    let binaries = Path::new(env!("CARGO_BIN_EXE_messenger")).parent().unwrap();
+    let binaries = Path::new(messenger_path()).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), env::var("PATH").unwrap());
     let mut sections = PAGE.split("\n## ");
     let definitions = code_block(sections.next().unwrap(), "sh");

@@ -15,7 +15,7 @@ fn rows() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 #[test]
 fn the_readme_has_each_example() {
-    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/examples")).unwrap();
+    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../examples")).unwrap();
     let paths = folder.map(|entry| entry.unwrap().path());
     let programs =
         paths.filter(|path| path.extension() == Some("rs".as_ref()) || path.join("main.rs").exists());

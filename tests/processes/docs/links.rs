@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+use crate::support::repository;
 
 /// Returns the project's files, without hidden folders other than its own, the output of builds and tests, and symbolic links.
 fn files(folder: &Path) -> Vec<PathBuf> {
@@ -13,7 +13,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_foreign = (name.starts_with('.') && !matches!(&*name, ".ci" | ".github"))
             || matches!(&*name, "target" | "node_modules")
-            || path == Path::new(ROOT).join("store");
+            || path == repository().join("store");
         if kind.is_file() {
             found.push(path);
         } else if kind.is_dir() && !is_foreign {
@@ -26,7 +26,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 /// Returns the name and the text of each Markdown file.
 pub fn pages() -> Vec<(PathBuf, String)> {
     let is_markdown = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "md");
-    let pages = files(Path::new(ROOT)).into_iter().filter(is_markdown);
+    let pages = files(repository()).into_iter().filter(is_markdown);
     pages.map(|page| (page.clone(), fs::read_to_string(page).unwrap())).collect()
 }
 
@@ -103,7 +103,7 @@ fn named_files_exist() {
     let (mut count, mut missing) = (0, Vec::new());
     for (page, text) in pages() {
         for name in prose(&text).flat_map(file_names) {
-            if !Path::new(ROOT).join(name).exists() && !page.with_file_name(name).exists() {
+            if !repository().join(name).exists() && !page.with_file_name(name).exists() {
                 missing.push(format!("{}: {name}", page.display()));
             }
             count += 1;
@@ -115,7 +115,7 @@ fn named_files_exist() {
 
 #[test]
 fn the_contents_list_every_page() {
-    let docs = Path::new(ROOT).join("docs");
+    let docs = repository().join("docs");
     let contents = fs::read_to_string(docs.join("README.md")).unwrap();
     let listed: Vec<_> = prose(&contents).flat_map(links).chain(["README.md"]).map(Path::new).collect();
     for (page, _) in pages() {

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::links::pages;
-use crate::support::{example, message, messenger, run};
+use crate::support::{example, message, messenger, repository, run};
 use messenger::workbench::workload;
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ const README: &str = include_str!("../../../README.md");
 const ANY_LANGUAGE: &str = include_str!("../../../docs/any-language.md");
 
 fn docs() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("docs")
+    repository().join("docs")
 }
 
 #[test]
@@ -39,14 +39,11 @@ fn the_readme_is_short() {
 #[test]
 fn packages_have_the_name_and_version_of_the_crate() {
     let npm: Value = serde_json::from_str(include_str!("../../../packaging/npm/package.json")).unwrap();
-    assert_eq!(npm["name"], env!("CARGO_PKG_NAME"));
+    assert_eq!(npm["name"], "maelstrom-messenger");
     assert_eq!(npm["version"], env!("CARGO_PKG_VERSION"));
     // The wheel takes the version from Cargo.toml.
     let wheel = include_str!("../../../packaging/pyproject.toml");
-    assert!(
-        wheel.contains(concat!("name = \"", env!("CARGO_PKG_NAME"), "\""))
-            && wheel.contains("dynamic = [\"version\"]")
-    );
+    assert!(wheel.contains("name = \"maelstrom-messenger\"") && wheel.contains("dynamic = [\"version\"]"));
 }
 
 /// The page has the same text as `messenger help`. `WRITE_DOCS=1` updates it.

@@ -6,7 +6,7 @@ use std::{env, fs};
 
 use serde_json::{Value, json};
 
-use crate::support::{folder, installed, run_text};
+use crate::support::{folder, installed, messenger_path, repository, run_text};
 
 /// A search in which some seeds fail.
 const PLANTED: &str = "-w broadcast --planted --node-count 3 --rate 5 --time-limit 2 --shrink 0";
@@ -14,7 +14,7 @@ const PLANTED: &str = "-w broadcast --planted --node-count 3 --rate 5 --time-lim
 /// Runs a shell command with `messenger` on the path. It has to end with this status. Returns stdout and stderr.
 #[track_caller]
 fn shell(folder: &Path, line: &str, expected: i32) -> (String, String) {
-    let programs = Path::new(env!("CARGO_BIN_EXE_messenger")).parent().unwrap();
+    let programs = Path::new(messenger_path()).parent().unwrap();
     let mut command = Command::new("sh");
     command.args(["-c", line]).current_dir(folder);
     command.env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap()));
@@ -150,7 +150,7 @@ fn the_scripts_for_slurm_and_kubernetes_run_their_shard() {
     let folder = folder("jobs");
     let options = format!("{PLANTED} --seeds 1 --fault 'partition n0|n1,n2 at 0s'");
 
-    let slurm = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/slurm/explore.sbatch");
+    let slurm = repository().join("packaging/slurm/explore.sbatch");
     shell(&folder, &format!("SLURM_ARRAY_TASK_ID=2 '{}' 3 night {options}", slurm.display()), 1);
 
     let (_, script) = include_str!("../../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();

@@ -7,14 +7,14 @@ use messenger::workbench::grade::BUILT_IN;
 use serde_json::Value;
 
 use self::Length::{Full, Seconds};
-use crate::support::{interpreter, messenger, numbered_folder, run_text};
+use crate::support::{interpreter, messenger, numbered_folder, repository, run_text};
 
 /// Runs a command with a solution, such as `kafka.py no-cas lin-kv`. Returns the exit status and stdout.
 fn run(folder: &Path, words: &str, solution: &str) -> (Option<i32>, String) {
     let (file, args) = solution.split_once(' ').unwrap();
     let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
     command.args(["--sim", "--bin", interpreter().unwrap(), "--", "-SB"]);
-    command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes/exercises").join(file));
+    command.arg(repository().join("tests/nodes/exercises").join(file));
     command.args(args.split(' ')).current_dir(folder);
     let (status, stdout, stderr) = run_text(command, b"");
     assert!(matches!(status, Some(0..=2)), "{words} {solution}: {stdout}{stderr}");

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{INIT, INIT_OK, Node, echo, example, folder, kill, messenger, run, run_text};
+use crate::support::{
+    INIT, INIT_OK, Node, echo, example, folder, kill, messenger, messenger_path, run, run_text,
+};
 
 fn request(kind: &str, delta: i64) -> String {
     format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"{kind}","msg_id":7,"delta":{delta}}}}}"#)
@@ -297,7 +299,7 @@ fn a_restarted_node_gets_its_data_folder() {
     let mut command =
         messenger(&["test", "-w", "echo", "--bin", "bash", "--node-count", "2", "--time-limit", "3"]);
     command.args(["--fault", "kill n0,n1 at 0.5s for 0.1s", "--store", store.to_str().unwrap()]);
-    command.args(["--", "-c", script, "{data}", "x{data}y", env!("CARGO_BIN_EXE_messenger")]);
+    command.args(["--", "-c", script, "{data}", "x{data}y", messenger_path()]);
     let output = run(command, b"");
     let stdout = String::from_utf8(output.stdout).unwrap();
     let starts = ["n0", "n1"].map(|node| {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{
     INIT, INIT_OK, Node, answers, echo, echo_ok, ending_signals, example, folder, kill, message, messenger,
-    run, watch,
+    messenger_path, run, watch,
 };
 use rustix::fs::{CWD, FileType, Mode, OFlags, fcntl_getfl, mknodat};
 use serde_json::Value;
@@ -299,7 +299,7 @@ fn signals_restore_the_flags_of_a_shared_socket() {
 #[test]
 fn an_ignored_sighup_stays_ignored() {
     let mut command = std::process::Command::new("bash");
-    command.args(["-c", &format!("trap '' HUP; exec {}", env!("CARGO_BIN_EXE_messenger"))]);
+    command.args(["-c", &format!("trap '' HUP; exec {}", messenger_path())]);
     let mut node = Node::spawn(&mut command);
     assert_eq!(node.request(INIT), INIT_OK);
     kill(node.child.id(), "HUP");
@@ -319,7 +319,7 @@ fn a_node_without_a_drain_timeout_ends_when_it_is_idle() {
 #[test]
 fn a_line_beyond_memory_is_skipped() {
     let mut command = std::process::Command::new("bash");
-    let binary = env!("CARGO_BIN_EXE_messenger");
+    let binary = messenger_path();
     command.args(["-c", &format!("ulimit -v 400000; exec {binary} --max-line 1GiB")]);
     let mut node = Node::spawn(&mut command);
     assert_eq!(node.request(INIT), INIT_OK);

@@ -2,12 +2,14 @@
 
 use std::process::{Command, Output};
 
+use crate::support::messenger_path;
+
 /// Runs `perf/maelstrom`. `environment` is for the script.
 fn run(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
-    Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/perf/maelstrom"))
+    Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../perf/maelstrom"))
         .args(arguments)
-        .env("MAELSTROM", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/maelstrom"))
-        .env("MESSENGER", env!("CARGO_BIN_EXE_messenger"))
+        .env("MAELSTROM", concat!(env!("CARGO_MANIFEST_DIR"), "/data/maelstrom"))
+        .env("MESSENGER", messenger_path())
         .envs(environment.iter().copied())
         .output()
         .unwrap()

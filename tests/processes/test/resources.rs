@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::{folder, run_text};
+use crate::support::{folder, messenger_path, run_text};
 
 /// A file size limit that allows the report, in blocks of 512 bytes.
 const ROOMY: u32 = 400;
@@ -11,7 +11,7 @@ const ROOMY: u32 = 400;
 fn test_with_file_size_limit(blocks: u32, name: &str, args: &[&str]) -> String {
     let mut command = Command::new("sh");
     let script = format!("ulimit -c 0; ulimit -f {blocks}; exec \"$@\"");
-    command.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_messenger")]);
+    command.args(["-c", &script, "sh", messenger_path()]);
     command.args(["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]).args(args);
     command.current_dir(folder(name));
     let (status, stdout, stderr) = run_text(command, b"");

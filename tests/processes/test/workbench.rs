@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Output;
 use std::thread;
 
-use crate::support::{self, folder, messenger, run};
+use crate::support::{self, folder, messenger, messenger_path, run};
 use serde_json::Value;
 
 pub fn test(folder: &Path, args: &[&str]) -> Output {
@@ -401,7 +401,7 @@ fn an_incomplete_report_is_an_error() {
     let folder = folder("full");
     let script = "trap '' XFSZ; ulimit -f 4; exec \"$@\"";
     let mut command = std::process::Command::new("bash");
-    command.args(["-c", script, "bash", env!("CARGO_BIN_EXE_messenger"), "test", "-w", "echo", "--sim"]);
+    command.args(["-c", script, "bash", messenger_path(), "test", "-w", "echo", "--sim"]);
     command.args(["--rate", "100", "--time-limit", "10", "--store"]).arg(&folder);
     let output = run(command, b"");
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -7,7 +7,7 @@ use std::os::unix::net::{SocketAddr, UnixListener};
 
 use crate::support::{interpreter, messenger, numbered_folder, run_text};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/addresses.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/addresses.py");
 
 /// A program outside the test, with one port for TCP and UDP.
 struct Server {

@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use serde_json::{Deserializer, Value};
 
-use crate::support::{folder, installed, messenger, python, run_in, run_text};
+use crate::support::{cargo, folder, installed, messenger, python, run_in, run_text};
 
 /// Creates a starter in a folder with spaces in its path.
 fn starter(language: &str) -> PathBuf {
@@ -92,7 +92,7 @@ fn go_starter() {
 #[ignore = "slow"]
 fn rust_starter() {
     let args = ["build", "--quiet", "--profile", "test", "--example", "new", "--message-format", "json"];
-    let output = Command::new(env!("CARGO")).args(args).output().unwrap();
+    let output = cargo().args(args).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let artifacts: Vec<Value> =
         Deserializer::from_slice(&output.stdout).into_iter().map(Result::unwrap).collect();

@@ -88,7 +88,7 @@ fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
 #[test]
 fn a_commit_counts_although_its_poll_succeeds() {
     let root = &numbered_folder();
-    let exercises = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exercises");
+    let exercises = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/exercises");
     let node = format!(
         "
 import runpy, sys

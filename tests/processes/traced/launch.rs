@@ -5,10 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{folder, installed, messenger, run_text};
+use crate::support::{folder, installed, messenger, messenger_path, run_text};
 
-const MESSENGER: &str = env!("CARGO_BIN_EXE_messenger");
-const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced");
+const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced");
 
 /// Returns the command for a short test of a program.
 fn test(store: &Path, options: &[&str], program: &[&str]) -> Command {
@@ -37,7 +36,7 @@ fn the_path_needs_only_the_program() {
     let folder = folder("path");
     write(&folder.join("file/node"), "", 0o644);
     fs::create_dir_all(folder.join("folder/node")).unwrap();
-    std::os::unix::fs::symlink(MESSENGER, folder.join("node")).unwrap();
+    std::os::unix::fs::symlink(messenger_path(), folder.join("node")).unwrap();
 
     let mut command = test(&folder, &["--sim"], &["node", "node", "unique-ids"]);
     // The empty entry is the working directory.
@@ -70,7 +69,7 @@ fn a_node_sees_the_variables_of_the_user_and_its_data_folder() {
     let folder = folder("variables");
     let script = r#"echo "$DOTNET_EnableDiagnostics $MESSENGER_DATA" > "$MESSENGER_DATA/seen"; exec "$0" node unique-ids"#;
     for (value, expected) in [(None, "0"), (Some("1"), "1")] {
-        let mut command = test(&folder, &["--sim"], &["/bin/sh", "-c", script, MESSENGER]);
+        let mut command = test(&folder, &["--sim"], &["/bin/sh", "-c", script, messenger_path()]);
         command.env_remove("DOTNET_EnableDiagnostics");
         command.envs(value.map(|value| ("DOTNET_EnableDiagnostics", value)));
         valid(command);
@@ -149,7 +148,7 @@ fn random_numbers_of_the_processor_are_seeded_or_get_a_note() {
             let mut command =
                 messenger(&["test", "-w", "echo", "--sim", "--node-count", "1", "--seed", seed]);
             command.args(["--time-limit", "1", "--bin", "sh", "--", "-c", r#"./node "$0" node echo; exit"#]);
-            command.arg(MESSENGER).current_dir(&folder);
+            command.arg(messenger_path()).current_dir(&folder);
             let stdout = valid(command);
             assert_eq!(stdout.contains("RDRAND"), has_note, "{flags}: {stdout}");
             assert_eq!(stdout.contains("if it uses std::random_device"), has_note, "{flags}: {stdout}");

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{example, folder, messenger, python, run_text};
+use crate::support::{example, folder, messenger, python, repository, run_text};
 
 /// A test in which a partition drops messages, so that values are lost.
 const LOSSY: &str = "--sim --node-count 3 --rate 10 --time-limit 2 --latency 10";
@@ -289,7 +289,7 @@ fn a_damaged_file_is_named_with_its_line() {
 
 #[test]
 fn reports_of_released_versions_open() {
-    let tested = Tested(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats"));
+    let tested = Tested(repository().join("tests/data/formats"));
     for report in ["406e9b6", "b64a6d1"].map(|version| format!("{version}/tests/broadcast")) {
         let events = tested.events(&report);
         assert_in_order_of_time(&events);

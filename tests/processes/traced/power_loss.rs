@@ -4,9 +4,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{installed, interpreter, messenger, numbered_folder, python_with, run_text};
+use crate::support::{
+    installed, interpreter, messenger, messenger_path, numbered_folder, python_with, run_text,
+};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/stores.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/stores.py");
 
 /// A completed test of a node of `stores.py`.
 struct Tested {
@@ -252,7 +254,7 @@ fn changes_outside_the_data_folder_are_no_writes_and_lose_nothing() {
 fn many_and_large_files_need_no_descriptors() {
     let Some(python) = interpreter() else { return };
     let mut limited = Command::new("sh");
-    limited.args(["-c", "ulimit -n 64 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_messenger")]);
+    limited.args(["-c", "ulimit -n 64 && exec \"$@\"", "sh", messenger_path()]);
     Tested::run_with(limited, python, "large", &crashes("strict-power-loss", 3)).assert_invalid("lost value");
 }
 

@@ -3,15 +3,15 @@
 use std::fs;
 use std::process::Command;
 
-use crate::support::{folder, interpreter, run_text};
+use crate::support::{folder, interpreter, messenger_path, run_text};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/remains.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/remains.py");
 
 /// Runs a scenario with a kill and a power loss. Returns the line of each start of its node.
 fn run_scenario(name: &str) -> Option<Vec<String>> {
     let folder = folder(name);
     let mut command = Command::new(interpreter()?);
-    command.args(["-B", NODE, name, env!("CARGO_BIN_EXE_messenger")]).current_dir(&folder);
+    command.args(["-B", NODE, name, messenger_path()]).current_dir(&folder);
     command.args("test -w echo --sim --node-count 1 --time-limit 3 --rate 5 --seed 1".split(' '));
     command.args(["--fault", "kill n0 at 1s for 0.1s", "--fault", "power-loss n0 at 2s for 0.1s"]);
     let (status, stdout, stderr) = run_text(command, b"");

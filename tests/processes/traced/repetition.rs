@@ -8,7 +8,7 @@ use std::{env, fs};
 use fastrand::Rng;
 use serde_json::Value;
 
-use crate::support::{has_all_seeds, numbered_folder, python, run_text};
+use crate::support::{has_all_seeds, messenger_path, numbered_folder, python, run_text};
 
 /// Returns a folder with messenger as `tools/messenger`, and with a subfolder.
 fn root() -> PathBuf {
@@ -16,7 +16,7 @@ fn root() -> PathBuf {
     for folder in ["tools", "src"] {
         fs::create_dir_all(root.join(folder)).unwrap();
     }
-    symlink(env!("CARGO_BIN_EXE_messenger"), root.join("tools/messenger")).unwrap();
+    symlink(messenger_path(), root.join("tools/messenger")).unwrap();
     root
 }
 

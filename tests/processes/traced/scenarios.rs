@@ -3,13 +3,13 @@
 use std::fs;
 use std::process::Command;
 
-use crate::support::{folder, interpreter, run};
+use crate::support::{folder, interpreter, messenger_path, run};
 use crate::test::workbench::{outcome, test};
 
 /// Runs each scenario of a file in a node of its own.
 pub(crate) fn assert_scenarios_hold(file: &str) {
     let Some(python) = interpreter() else { return };
-    let path = format!("{}/tests/nodes/traced/{file}.py", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/nodes/traced/{file}.py", env!("CARGO_MANIFEST_DIR"));
     let source = fs::read_to_string(&path).unwrap();
     let names: Vec<&str> =
         source.lines().filter_map(|line| line.strip_prefix("def test_")?.strip_suffix("():")).collect();
@@ -45,12 +45,12 @@ fn a_node_does_not_depend_on_the_machine_or_change_it() {
 #[ignore = "slow"]
 fn waits_end_without_copies_of_descriptors() {
     let Some(python) = interpreter() else { return };
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/waits.py");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/waits.py");
     let folder = folder("scenarios-without-copies");
 
     for name in ["timerfd", "large_send", "socket_timeout", "mask_of_a_poll", "writes_fill_a_terminal"] {
         let mut command = Command::new("sh");
-        command.args(["-c", r#"ulimit -n 31 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_messenger")]);
+        command.args(["-c", r#"ulimit -n 31 && exec "$@""#, "sh", messenger_path()]);
         command.args("test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --store".split(' '));
         command.arg(&folder).args(["--bin", python, "--", "-B", path, name]);
 

@@ -9,7 +9,7 @@ use std::process::Stdio;
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::node::reactor::open_terminal;
-use crate::support::{messenger, numbered_folder, python, run_text, watch};
+use crate::support::{messenger, numbered_folder, python, repository, run_text, watch};
 
 const COLUMNS: usize = 80;
 const ROWS: usize = 24;
@@ -90,7 +90,7 @@ fn assert_screen(folder: &Path, name: &str, words: &str, status: i32, parts: &[&
     }
 
     let screen = format!("$ messenger {words}\n{}\n", rows.join("\n"));
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/screens/{name}.txt"));
+    let path = repository().join(format!("tests/data/screens/{name}.txt"));
     if std::env::var_os("WRITE_SCREENS").is_some() {
         fs::write(path, screen).unwrap();
     } else {

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::support::{folder, interpreter, messenger, run};
 use crate::test::workbench::{outcome, test};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/silent.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/silent.py");
 
 const INVALID: i32 = 1;
 const UNKNOWN: i32 = 2;

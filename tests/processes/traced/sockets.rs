@@ -5,11 +5,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{folder, interpreter, messenger, run_text};
+use crate::support::{folder, interpreter, messenger, messenger_path, run_text};
 use crate::test::workbench::{outcome, test};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
-const SET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/socket_set.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/sockets.py");
+const SET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/socket_set.py");
 
 /// A test of a scenario of a node.
 pub(super) struct Tested {
@@ -260,7 +260,7 @@ fn too_many_bytes_in_transit_make_the_verdict_unknown() {
 fn too_few_descriptors_make_the_verdict_unknown() {
     let Some(python) = interpreter() else { return };
     let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -n 256 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_messenger")]);
+    command.args(["-c", "ulimit -n 256 && exec \"$@\"", "sh", messenger_path()]);
     command
         .args("test -w echo --sim --seed 1 --time-limit 1 --store".split(' '))
         .arg(folder("few-descriptors"));

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{folder, interpreter, messenger, python, run_text};
+use crate::support::{folder, interpreter, messenger, python, repository, run_text};
 
 /// A node that passes each message but `init` to `handle`. `call` passes the response to a function.
 const NODE: &str = r#"#!
@@ -81,7 +81,7 @@ impl Project {
     #[track_caller]
     fn assert_true_reasons(&self) {
         let mut command = Command::new(interpreter().unwrap());
-        command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reasons.py"));
+        command.arg(repository().join("tests/reasons.py"));
         command.arg(self.0.join("store/latest"));
         let (status, stdout, stderr) = run_text(command, b"");
         assert_eq!(status, Some(0), "{stdout}{stderr}");

@@ -7,10 +7,10 @@ use std::process::Command;
 
 use messenger::workbench::fault::PlannedFault;
 
-use crate::support::{folder, interpreter, numbered_folder, run};
+use crate::support::{folder, interpreter, messenger_path, numbered_folder, run};
 use crate::test::workbench::{outcome, test};
 
-pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exposed.py");
+pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/exposed.py");
 
 /// A completed test.
 pub struct Tested {
@@ -158,7 +158,7 @@ signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH, signal.SIGUSR1])
 signal.alarm(120)
 os.execv(sys.argv[1], sys.argv[1:])";
     let mut command = Command::new(python);
-    command.args(["-c", block_and_run, env!("CARGO_BIN_EXE_messenger")]);
+    command.args(["-c", block_and_run, messenger_path()]);
     command.args("test -w echo --sim --node-count 1 --time-limit 1 --rate 1 --seed 1 --store".split(' '));
     command.arg(folder("blocked-signals")).args(["--bin", python, "--", NODE, "spins"]);
     let (status, stdout) = outcome(&run(command, b""));

@@ -5,7 +5,7 @@ use std::process::Command;
 use super::sockets::Tested;
 use crate::support::{interpreter, run_text};
 
-const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/tcp.py");
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/tcp.py");
 
 /// Checks that a scenario has the same results between two nodes as on the real kernel.
 #[track_caller]

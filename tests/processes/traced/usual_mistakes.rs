@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{installed, interpreter, numbered_folder, python, run_in};
+use crate::support::{installed, interpreter, numbered_folder, python, repository, run_in};
 
 const PYTHON: &str = "--sim --bin ./python -- -SB";
 
@@ -15,7 +15,7 @@ const PYTHON: &str = "--sim --bin ./python -- -SB";
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
     symlink(interpreter()?, root.join("python")).unwrap();
-    symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes/exercises"), root.join("nodes")).unwrap();
+    symlink(repository().join("tests/nodes/exercises"), root.join("nodes")).unwrap();
     Some(root)
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::support::{folder, installed, interpreter, messenger, run};
 use crate::test::workbench::{outcome, test};
 
-const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/gossip");
+const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/gossip");
 
 /// Runs a seed with faults five times, and compares the journals and histories.
 fn assert_repeats(language: &str, program: &[&str]) {

@@ -2,6 +2,7 @@
 
 #[cfg(target_os = "linux")]
 mod flamegraph;
+mod without_cli;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -10,7 +11,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{Node, folder, kill, messenger, python, run_text};
+use crate::support::{Node, folder, kill, messenger, messenger_path, python, run_text};
 
 /// An open loop has the same number of requests on any machine.
 const TEN_REQUESTS: &str = "--rate 1000 --time-limit 0.01";
@@ -205,7 +206,7 @@ fn a_broadcast_node_is_replaced_after_100_000_requests() {
     // The second start fails, which ends the benchmark. `tee` records each request before it forwards it.
     let script = r#"mkdir started && tee /dev/fd/3 3>&1 > requests | "$0" node broadcast"#;
     let mut command = bench.command("--json -w broadcast --flood --time-limit 100 --bin sh -- -c");
-    command.args([script, env!("CARGO_BIN_EXE_messenger")]);
+    command.args([script, messenger_path()]);
     assert_invalid(&results(command), "a node must run until it is killed");
 
     let requests = fs::read_to_string(bench.0.join("requests")).unwrap();
@@ -242,7 +243,7 @@ fn lines_on_stderr_are_counted_only_under_load() {
 fn a_node_writes_no_state_even_if_the_driver_has_the_variable_of_a_test() {
     let bench = Bench::new("state");
     let mut command = bench.command(&format!("{TEN_REQUESTS} -w lin-kv --timeout 100 --bin"));
-    command.args([env!("CARGO_BIN_EXE_messenger"), "--", "node", "raft"]).env("MESSENGER_NODE_PROCESS", "1");
+    command.args([messenger_path(), "--", "node", "raft"]).env("MESSENGER_NODE_PROCESS", "1");
 
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");

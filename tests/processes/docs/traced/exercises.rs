@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{folder, installed, messenger, python, run_text};
+use crate::support::{folder, installed, messenger, messenger_path, python, repository, run_text};
 
 const MARKER: &str = "---- Your code ----\n";
 
 /// Runs the commands of a page, each with the program above it. Returns early if a language is missing.
 fn check_page(name: &str, expected_tests: usize) {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/exercises/{name}.md"));
+    let page = repository().join(format!("docs/exercises/{name}.md"));
     let page = fs::read_to_string(page).unwrap();
     let node = folder(name).join("my-node");
     let Some(()) = install(&node, "python", None) else { return };
@@ -67,7 +67,7 @@ fn install(node: &Path, language: &str, code: Option<&str>) -> Option<()> {
 }
 
 fn check_command(node: &Path, command: &str) {
-    let binaries = Path::new(env!("CARGO_BIN_EXE_messenger")).parent().unwrap();
+    let binaries = Path::new(messenger_path()).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), env::var("PATH").unwrap());
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).current_dir(node).env("PATH", path).env("GOFLAGS", "-buildvcs=false");

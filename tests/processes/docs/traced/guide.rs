@@ -16,13 +16,13 @@ use std::{fs, iter};
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::node::reactor::open_terminal;
-use crate::support::{folder, interpreter, messenger, python};
+use crate::support::{folder, interpreter, messenger, python, repository};
 
 const CUT: &str = "[…]";
 const YOUR_CODE: &str = "---- Your code ----\n";
 
 fn page(name: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).unwrap()
+    fs::read_to_string(repository().join(name)).unwrap()
 }
 
 /// Returns the language and the text of each block of code.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::support::{folder, installed, interpreter, messenger, run_text};
 
-const ADAPTERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/servers");
+const ADAPTERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/servers");
 
 /// Runs three nodes. Returns the exit status and the output, or `None` if a program is missing.
 fn run(

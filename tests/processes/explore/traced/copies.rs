@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::support::{folder, installed, interpreter, messenger, run_text};
 
-const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes");
+const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes");
 
 const SEEDS: usize = 8;
 const ONE_NODE: &str = "-w echo --node-count 1 --rate 5 --time-limit 6 --nemesis none --jobs 1 --seeds 8";

@@ -1,6 +1,6 @@
 //! Searches for lost writes in the durable nodes of this crate, as processes with their real logs.
 
-use crate::support::{folder, has_all_seeds, messenger, run_text};
+use crate::support::{folder, has_all_seeds, messenger, messenger_path, run_text};
 
 const FAULTS: [&str; 4] = ["kill", "power-loss", "strict-power-loss", "disk-error"];
 
@@ -9,7 +9,7 @@ fn explore(node: &str, options: &str) {
     let mut command = messenger(&["explore", "--sim", "--seeds", seeds, "--shrink", "0"]);
     command.args(["--nemesis", &FAULTS.join(",")]).args(options.split(' '));
     command.arg("--store").arg(folder(node));
-    command.args(["--bin", env!("CARGO_BIN_EXE_messenger"), "--", "node", node]);
+    command.args(["--bin", messenger_path(), "--", "node", node]);
 
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");
