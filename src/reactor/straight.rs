@@ -58,7 +58,6 @@ impl Reactor {
             node.set_arrival(now);
             self.has_lines = !node.handle_lines(now, &mut self.lines, &mut self.out);
             self.is_output_full = self.has_lines;
-            self.turns_postponed = 0;
             self.handle_due(node, now);
 
             if node.has_records() {

@@ -3,6 +3,7 @@
 mod bad_input;
 mod course;
 mod data;
+mod fairness;
 mod handlers;
 pub mod reactor;
 mod restarts;

@@ -165,7 +165,7 @@ fn with_a_full_stdout_a_node_stops_reading() {
 }
 
 #[cfg(target_os = "linux")]
-fn wait_until_it_stops_reading(node: &Node) {
+pub fn wait_until_it_stops_reading(node: &Node) {
     let (mut seen, mut times) = (0, 0);
     while times < 5 {
         thread::sleep(Duration::from_millis(50));
@@ -649,7 +649,8 @@ fn a_full_stdout_can_be_read_after_the_drain_timeout() {
 /// All timeouts expired during the pause.
 #[test]
 fn a_continued_node_handles_replies_before_timeouts() {
-    const COUNT: usize = 100;
+    // On Linux, the pipe holds the responses of several reads.
+    const COUNT: usize = if cfg!(target_os = "linux") { 2000 } else { 100 };
     loop {
         let mut node = Node::initialised();
         let start = Instant::now();
