@@ -37,6 +37,16 @@ fn lines_can_arrive_in_pieces() {
 }
 
 #[test]
+fn a_byte_order_mark_is_skipped_only_before_the_first_line() {
+    for rest in [String::new(), "\r\n".to_owned(), format!("\n\u{feff}{}\n", echo(1, "1"))] {
+        for node in [messenger(&[]), example("typed_echo")] {
+            let output = run(node, format!("\u{feff}{INIT}{rest}").as_bytes());
+            assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("{INIT_OK}\n"), "{rest:?}");
+        }
+    }
+}
+
+#[test]
 fn values_are_echoed_byte_for_byte() {
     let deep = format!("{}{}", "[".repeat(1022), "]".repeat(1022));
     let values = [
