@@ -102,7 +102,7 @@
 //! | wait for a condition, or with a time limit | [`Handle::until`], [`Handle::timeout`] |
 //! | run code that blocks | [`Handle::blocking`] |
 //! | run something later, or repeatedly | [`Context::after`], [`Context::every`]; [`Handle::sleep`] in async code |
-//! | get the ids of this node and the others | [`Context::id`], [`Context::peers`]; [`Handle::cluster`] in async code |
+//! | get the ids of this node and the others | [`Context::id`], [`Context::peers`]; [`Handle::id`], [`Handle::cluster`] in async code |
 //! | retry | a [`Policy`]; with [`forget`](node::Call::forget) if the result is not needed |
 //! | create the state with the node's id and peers | [`at_init`] |
 //! | survive a kill | [`Context::persist_with`] and [`TypedHandler::recover`] |

@@ -35,6 +35,7 @@ pub(super) struct Shared<H, C> {
     /// Number of tasks, including those whose start is queued.
     task_count: Cell<usize>,
     tasks_max: usize,
+    has_refused_task: Cell<bool>,
 }
 
 /// A step of a task that needs the node. Commands run in the order in which they were queued.
@@ -61,6 +62,7 @@ impl<H, C> Shared<H, C> {
             memory: RefCell::default(),
             task_count: Cell::new(0),
             tasks_max,
+            has_refused_task: Cell::new(false),
         }
     }
 
@@ -92,7 +94,16 @@ impl<H, C> Shared<H, C> {
 
     #[inline(always)]
     pub(super) fn check_room_for_task(&self) -> Result<(), RpcError> {
-        if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(too_many_tasks(self.tasks_max)) }
+        if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(self.refuse_task()) }
+    }
+
+    #[cold]
+    fn refuse_task(&self) -> RpcError {
+        let text = format!("{} tasks run, which is the maximum", self.tasks_max);
+        if !self.has_refused_task.replace(true) {
+            log::warn!("{text} (`Config::max_waiting`): further ones are refused, and are not logged");
+        }
+        RpcError::temporarily_unavailable(text)
     }
 
     /// Counts a new task, and returns the future that `start` creates from its handle.
@@ -118,9 +129,4 @@ impl<H, C> Shared<H, C> {
         self.task_count.set(self.task_count.get() - 1);
         future.recycle(&self.memory);
     }
-}
-
-#[cold]
-fn too_many_tasks(limit: usize) -> RpcError {
-    RpcError::temporarily_unavailable(format!("{limit} tasks run, which is the maximum"))
 }

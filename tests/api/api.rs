@@ -8,6 +8,7 @@ mod bytes;
 mod call_model;
 mod clocks;
 mod config;
+mod drop_order;
 mod endings;
 mod errors;
 mod failures;

@@ -1,6 +1,6 @@
 //! An echo node whose tasks wait for another thread. At `init`, it sends itself two one-way messages, which get responses.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::task::Poll;
 use std::{mem, thread, time};
 
@@ -36,7 +36,8 @@ impl Handler for Woken {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "vote" => cx.reply(request, "vote_ok").send(),
-            "refused" => cx.reply(request, "error").field("code", 11).send(),
+            "refused" => cx.reply(request, "error").field("code", 11).field("text", "no\nleader").send(),
+            "spawn" => (0..request.field::<u64>("count")?).try_for_each(|_| cx.spawn(|_| pending())),
             "generate" => cx.reply(request, "generate_ok").field("id", 7).send(),
             _ => {
                 let echo = request.string("echo")?.into_owned();

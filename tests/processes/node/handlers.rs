@@ -319,3 +319,15 @@ fn another_signal_during_a_slow_shutdown_discards_no_output() {
     kill(node.child.id(), "TERM");
     assert!(node.line().len() > 1_000_000);
 }
+
+#[test]
+fn the_limit_of_tasks_is_logged_once() {
+    let spawn =
+        |count| format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"spawn","msg_id":1,"count":{count}}}}}"#);
+    for (further, warnings) in [(0, 0), (1, 1)] {
+        let mut node = Node::spawn(&mut example("woken"));
+        node.send(&[INIT.to_owned(), spawn(10_000), spawn(further), spawn(further)].join("\n"));
+        let log = node.end();
+        assert_eq!(log.matches("warn: 10000 tasks run").count(), warnings, "{log}");
+    }
+}
