@@ -1,7 +1,7 @@
 //! Recognises a response to a one-way message. No code gets such a response, so the log names its type.
 
-use crate::json::text::excerpt;
-use crate::wire::envelope::Envelope;
+use crate::json::text::{beginning, excerpt};
+use crate::wire::envelope::{Body, Envelope};
 
 /// A one-way message is remembered at least until the node has sent this many further messages.
 const IDS_KEPT: usize = 1024;
@@ -36,15 +36,26 @@ impl OneWayMessages {
         }
 
         self.logged.push(kind.to_string());
-        let other_remedy = if kind == "error" { "" } else { ", or the response with `message_with`" };
+        let (details, other_remedy) = match &*kind {
+            "error" => (error_details(&response.body), ""),
+            _ => (String::new(), ", or the response with `message_with`"),
+        };
         let further = if self.logged.len() == KINDS_MAX { "any type" } else { "this type" };
         log::info!(
-            "dropped {kind:?} from {:?}, a response to a one-way message; to receive it, send the request with \
+            "dropped {kind:?} from {:?}{details}, a response to a one-way message; to receive it, send the request with \
              `call_with` or `quorum_with`{other_remedy}; further responses of {further} are not logged",
             excerpt(&response.src),
         );
         true
     }
+}
+
+/// Returns the code and the text of an error as JSON, in parentheses.
+fn error_details(error: &Body<'_>) -> String {
+    const LENGTH_MAX: usize = 200;
+
+    let field = |name| error.get(name).map_or("missing".into(), |value| beginning(value.raw(), LENGTH_MAX));
+    format!(" (code {}, text {})", field("code"), field("text"))
 }
 
 /// Marks a place without a message.

@@ -30,6 +30,7 @@ impl Results {
     pub(crate) fn lines(&self, main: Option<&MainFinding<'_>>) -> Lines {
         let mut writer = Writer { results: self, main, lines: Lines::default() };
         writer.complete_test();
+        writer.lines.add(Kind::Note, &self.logged.dropped);
         // These reasons have no sentence of their own: the first one about the test is their finding.
         if main.is_some() && writer.lines.first(Kind::Finding).is_none() {
             writer.lines.make_first_main();
@@ -47,6 +48,7 @@ impl Results {
         writer.lines.add(Kind::Detail, &self.notes);
         writer.errors();
         writer.lines.add(Kind::Error, &self.logged.others);
+        writer.lines.add(Kind::Note, &self.logged.dropped);
         writer.lines
     }
 

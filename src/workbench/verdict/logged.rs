@@ -45,6 +45,8 @@ pub(crate) struct Logged {
     pub(crate) cause: Option<LoggedCause>,
     /// A sentence for each of the most frequent other errors.
     pub(crate) others: Vec<String>,
+    /// A sentence for each type of response to a one-way message. A node of this crate drops them, which can be harmless.
+    pub(crate) dropped: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -67,10 +69,15 @@ impl Logged {
     /// Without `deadlines`, no error can be the cause of the verdict.
     pub(super) fn of(world: &World, deadlines: Option<Deadlines>, names: &Names) -> Self {
         let lines = stderr_by_node(world);
+        let dropped = dropped_responses(world);
         if let Some(failure) = world.failure() {
             // The summary has the last lines of the node in place of other errors.
             let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
-            return Self { cause: group.map(|group| group.into_cause(true, names)), others: Vec::new() };
+            return Self {
+                cause: group.map(|group| group.into_cause(true, names)),
+                others: Vec::new(),
+                dropped,
+            };
         }
 
         // A correct node can log errors while it starts, and from the first fault on.
@@ -96,8 +103,21 @@ impl Logged {
 
         groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
         groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
-        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect() }
+        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect(), dropped }
     }
+}
+
+/// Returns the first line that `node/one_way.rs` has logged for each type, without its remark about the log.
+fn dropped_responses(world: &World) -> Vec<String> {
+    let mut kinds = BTreeSet::new();
+    let sentences = world.journal().events.stderr_lines().filter_map(|(_, node, line)| {
+        // The program can have a logger of its own, with any prefix.
+        let (_, text) = line.strip_suffix(" type are not logged")?.split_once("dropped ")?;
+        let (text, _) = text.rsplit_once("; further responses of ")?;
+        let (kind, _) = text.split_once(" from ")?;
+        kinds.insert(kind).then(|| format!("n{node} dropped {text}"))
+    });
+    sentences.take(LISTED_MAX).collect()
 }
 
 /// Returns the node and the time of each exception that no fault explains.

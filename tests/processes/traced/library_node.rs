@@ -12,14 +12,17 @@ fn test(flags: &str) -> String {
 #[test]
 fn a_waker_on_another_thread_wakes_the_node() {
     let output = run_in(&numbered_folder(), &test("-w echo --availability total --strict"), 0);
-    assert!(output.contains(" ok, 0 fail, 0 info"), "{output}");
+    assert!(output.contains(" ok, 0 fail, 0 info") && !output.contains("one-way"), "{output}");
 }
 
 #[test]
-fn the_line_about_a_dropped_response_is_no_error_of_a_failed_test() {
+fn a_failed_test_names_each_type_of_dropped_response_once() {
     let root = &numbered_folder();
-    let output = run_in(root, &test("-w unique-ids"), 1);
-    assert!(!output.contains("one-way"), "{output}");
+    let output = run_in(root, &test("-w unique-ids").replace("count 1", "count 3"), 1);
+    for part in [r#"dropped "vote_ok""#, r#"dropped "error""#, r#"(code 11, text "no\nleader")"#] {
+        assert_eq!(output.matches(part).count(), 1, "{part}: {output}");
+    }
+    assert!(!output.contains("on stderr of"), "it is no error: {output}");
 
     let log = fs::read_to_string(root.join("store/latest/node-logs/n0.log")).unwrap();
     assert!(log.contains(r#"info: dropped "vote_ok""#) && log.contains(r#"info: dropped "error""#), "{log}");
