@@ -1,4 +1,4 @@
-//! The settings of criterion for all benches. Its flags override them: `cargo bench -- --measurement-time 5`.
+//! The settings of criterion for this folder. Its flags override them: `cargo bench -- --measurement-time 5`.
 
 use std::time::Duration;
 

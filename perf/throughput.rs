@@ -2,6 +2,9 @@
 //!
 //! It uses the driver of `messenger bench`, and compiles no tracer, checker, search or report.
 
+#[cfg(not(unix))]
+compile_error!("the reactor needs Unix; elsewhere, use the library to test nodes in virtual time");
+
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};

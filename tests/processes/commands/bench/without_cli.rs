@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
+use std::{fs, io, thread};
 
 use messenger::internals::measure_echo;
 
@@ -20,7 +20,10 @@ fn measure(name: &str, code: &str) -> Option<io::Result<String>> {
 
     // The child of another test can briefly inherit the descriptor through which this test wrote its program.
     let is_busy = |error: &io::Error| error.kind() == io::ErrorKind::ExecutableFileBusy;
-    let mut results = (0..500).map(|_| measure_echo(name, &folder.join("node.py"), TIME_LIMIT));
+    let mut results = (0..100).map(|attempt| {
+        thread::sleep(Duration::from_millis(attempt));
+        measure_echo(name, &folder.join("node.py"), TIME_LIMIT)
+    });
     let result = results.find(|result| !result.as_ref().is_err_and(is_busy)).unwrap();
     assert_eq!(fs::read_dir(folder).unwrap().count(), 1, "only the node is left");
     Some(result)
@@ -47,4 +50,13 @@ fn a_changed_or_lost_response_is_an_error() {
         let error = result.unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
     }
+}
+
+#[test]
+fn a_stall_is_in_the_latencies() {
+    let Some(text) = measure("stall", "time.sleep(0.05)").map(Result::unwrap) else { return };
+    let flood = text.lines().find(|line| line.starts_with("  flood")).unwrap();
+    let without_unit = flood.trim_end_matches(char::is_alphabetic);
+    let max: f64 = without_unit.split_whitespace().last().unwrap().replace(',', "").parse().unwrap();
+    assert!(matches!((max, &flood[without_unit.len()..]), (50.0.., "ms") | (_, "s")), "{text}");
 }
