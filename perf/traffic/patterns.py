@@ -97,6 +97,7 @@ def fan_out(request: Callable[[int], bytes]) -> Pattern:
     return Pattern(request, messages_per_request=PEERS, messages_per_response=1 / PEERS)
 
 
+ECHO = Pattern(lambda number: b'"echo":"Please echo %d","type":"echo"' % (number % 128))
 COUNTER = Pattern(counter_request)
 CONTENDED = Pattern(counter_request, is_contended=True)
 LOGS = Pattern(log_request, stored=lambda _: LOG, is_contended=True)

@@ -6,6 +6,7 @@ almost no work between two writes.
 
 import fcntl
 import io
+import json
 import re
 import statistics
 import subprocess
@@ -14,6 +15,7 @@ import termios
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from itertools import pairwise
 from typing import NamedTuple, Protocol
 
@@ -47,6 +49,10 @@ class Pace(NamedTuple):
     def batches(self, slice_index: int) -> list[range]:
         starts = range(slice_index * self.slice_units, (slice_index + 1) * self.slice_units, self.batch_units)
         return [range(start, start + self.batch_units) for start in starts]
+
+
+IN_BATCHES = Pace(batch_units=100, slice_units=1000, slices=41)
+ONE_AT_A_TIME = Pace(batch_units=1, slice_units=30, slices=21)
 
 
 class Exchange(NamedTuple):
@@ -165,15 +171,55 @@ def timed_run(commands: list[Command], init: bytes, scripts: list[Script], pace:
                 node.replay(exchanges, pauses=pace.batch_units == 1)
             time.sleep(PAUSE_SECONDS)
             clocks.append([node.cpu_nanos() for node in nodes])
-    # The first slice is a warm-up.
+    return slice_times(clocks)
+
+
+def slice_times(clocks: list[list[int]]) -> list[list[int]]:
+    """Return the differences of the clocks after each slice. So the first slice is a warm-up."""
     return [[end - start for start, end in zip(starts, ends)] for starts, ends in pairwise(clocks)]
+
+
+def medians(slices: list[list[int]], pace: Pace) -> Result:
+    micros = statistics.median(nanos[0] for nanos in slices) / pace.slice_units / 1000
+    ratios = [statistics.median(nanos[index] / nanos[0] for nanos in slices) for index in range(1, len(slices[0]))]
+    return Result(micros, ratios)
 
 
 def compare(commands: list[Command], traffic: Traffic, pace: Pace, runs: int) -> Result:
     """Check that the nodes write the same messages, and measure them. The first command is the baseline."""
     scripts = [rehearse(command, traffic, pace) for command in commands]
     check_outputs(commands, scripts)
-    slices = [nanos for _ in range(runs) for nanos in timed_run(commands, traffic.init, scripts, pace)]
-    micros = statistics.median(nanos[0] for nanos in slices) / pace.slice_units / 1000
-    ratios = [statistics.median(nanos[index] / nanos[0] for nanos in slices) for index in range(1, len(commands))]
-    return Result(micros, ratios)
+    return medians([nanos for _ in range(runs) for nanos in timed_run(commands, traffic.init, scripts, pace)], pace)
+
+
+def canonical(line: bytes) -> bytes:
+    """Return a message with `type` first, `msg_id` last, and the other fields of its body sorted."""
+    message = json.loads(line)
+    kind, msg_id = message["body"].pop("type"), message["body"].pop("msg_id", 0)
+    body = {"type": kind, **dict(sorted(message["body"].items())), "msg_id": msg_id}
+    ordered = {"src": message["src"], "dest": message["dest"], "body": body}
+    return json.dumps(ordered, separators=(",", ":")).encode() + b"\n"
+
+
+def compare_live(commands: list[Command], traffic: Traffic, pace: Pace) -> Result:
+    """Like `compare`, without a rehearsal. It suits nodes with threads, whose messages have another order in each run."""
+
+    def send(node: Node, exchanges: list[Exchange], lines: bytes, messages: int) -> bytes:
+        if pace.batch_units == 1:
+            time.sleep(PAUSE_SECONDS)
+        output = b"".join(map(canonical, node.send(lines, messages).splitlines()))
+        exchanges.append(Exchange(lines, messages, output))
+        return output
+
+    clocks = []
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(running(command, traffic.init)) for command in commands]
+        for index in range(pace.slices):
+            scripts: list[Script] = [[[]] for _ in nodes]
+            for node, (exchanges,) in zip(nodes, scripts):
+                for units in pace.batches(index):
+                    traffic.send_batch(partial(send, node, exchanges), units)
+            check_outputs(commands, scripts)
+            time.sleep(PAUSE_SECONDS)
+            clocks.append([node.cpu_nanos() for node in nodes])
+    return medians(slice_times(clocks), pace)

@@ -20,7 +20,11 @@ impl HandleMessage for Echo {
     type Message = Body;
     type Error = SendError<Envelope<Body>>;
 
-    fn handle_message(&mut self, message: Envelope<Body>, out: Sender<Envelope<Body>>) -> Result<(), Self::Error> {
+    fn handle_message(
+        &mut self,
+        message: Envelope<Body>,
+        out: Sender<Envelope<Body>>,
+    ) -> Result<(), Self::Error> {
         let body = match &message.body {
             Body::Init { msg_id } => Body::InitOk { in_reply_to: *msg_id },
             Body::Echo { msg_id, echo } => Body::EchoOk { in_reply_to: *msg_id, echo: echo.clone() },
