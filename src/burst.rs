@@ -5,7 +5,7 @@ use std::ops::{Index, IndexMut};
 use slab::Slab;
 
 /// A slab keeps the memory of this many entries. A full pipe has a few thousand requests, which can all start a call.
-const CAPACITY_KEPT: usize = 4096;
+pub(crate) const CAPACITY_KEPT: usize = 4096;
 
 /// A [`Slab`] whose entries beyond [`CAPACITY_KEPT`] have memory of their own, until the last of them is removed.
 ///

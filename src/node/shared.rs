@@ -71,6 +71,16 @@ impl<H, C> Shared<H, C> {
         self.commands.borrow_mut().push_back(command);
     }
 
+    /// Creates a command after each step that can panic, so that it is written in place.
+    #[inline(always)]
+    pub(super) fn push_with(&self, command: impl FnOnce() -> Command<C>) {
+        let mut commands = self.commands.borrow_mut();
+        while commands.len() == commands.capacity() {
+            commands.reserve(1);
+        }
+        commands.push_back(command());
+    }
+
     /// Returns how to wake the code that polls a future with this waker.
     #[inline(always)]
     pub(super) fn wake_up(&self, waker: &Waker) -> WakeUp {

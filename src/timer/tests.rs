@@ -369,3 +369,21 @@ fn the_slab_is_scanned_again_only_after_as_many_removals_as_timers_remain() {
     }
     assert_eq!(wheel.entries.capacity(), wheel.len());
 }
+
+#[test]
+fn a_timer_is_shared_until_its_release_or_a_later_timer_with_its_deadline() {
+    let [deadline, other] = [5, 9].map(Instant::from_micros);
+    let ends: [fn(&mut Wheel<()>, Instant); 3] = [
+        |wheel, _| wheel.release(Duration::ZERO),
+        |wheel, deadline| _ = wheel.hold(deadline, ()),
+        |wheel, deadline| _ = wheel.insert(deadline, ()),
+    ];
+    for end in ends {
+        let mut wheel = Wheel::new();
+        let key = wheel.hold_shared(deadline, ());
+        wheel.hold(other, ());
+        assert_eq!(wheel.shared(deadline), Some((key, &mut ())));
+        end(&mut wheel, deadline);
+        assert_ne!(wheel.shared(deadline), Some((key, &mut ())));
+    }
+}
