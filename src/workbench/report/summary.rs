@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use serde_json::Value;
+
 use super::finished::Report;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
@@ -11,9 +13,12 @@ use crate::workbench::events::calls::Calls;
 use crate::workbench::events::states::States;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{brief, thousands};
+use crate::workbench::text::log_line::{has_error_level, without_date};
+use crate::workbench::verdict::calls::body::field;
 use crate::workbench::verdict::effects;
 use crate::workbench::verdict::line::{Kind, Line, Lines};
 use crate::workbench::verdict::main_finding::MainFinding;
+use crate::workbench::world::World;
 
 /// Returns all lines of a test. `main` is the main finding of the report.
 pub(super) fn lines(report: &Report<'_>, main: Option<&MainFinding<'_>>, calls: &[Calls]) -> Lines {
@@ -35,7 +40,8 @@ pub(super) fn lines(report: &Report<'_>, main: Option<&MainFinding<'_>>, calls: 
     lines.add(Kind::State, states);
     // The end of a report of a race has neither of its accesses.
     if results.failure.as_ref().is_none_or(|failure| failure.kind != FailureKind::DataRace) {
-        lines.add(Kind::Stderr, last_words);
+        let listed = listed_types(report.world, calls);
+        lines.add(Kind::Stderr, last_words.iter().filter(|line| !logs_message(line, &listed)));
     }
 
     let latencies =
@@ -54,6 +60,20 @@ pub(super) fn lines(report: &Report<'_>, main: Option<&MainFinding<'_>>, calls: 
     }
     let has_only_calls = !has_why && !calls.is_empty();
     lines.finish(main.and_then(|main| results.help(main, report.world, has_only_calls)))
+}
+
+/// Returns the types of the messages that the summary lists.
+fn listed_types(world: &World, calls: &[Calls]) -> Vec<Value> {
+    let steps = calls.iter().filter(|calls| calls.has_caused_messages).flat_map(|calls| &calls.steps);
+    let entries = world.journal().entries();
+    steps.flat_map(|step| &step.messages).filter_map(|&message| field(&entries[message], "type")).collect()
+}
+
+/// Whether a line of stderr has a message of one of these types, as JSON or as a dictionary of Python.
+fn logs_message(line: &str, types: &[Value]) -> bool {
+    let compact = line.replace('\'', "\"").replace(' ', "");
+    !has_error_level(without_date(line))
+        && types.iter().any(|kind| compact.contains(&format!("\"type\":{kind}")))
 }
 
 /// Names the first operations that an invalid verdict is about, with their nodes and times.
@@ -130,6 +150,19 @@ fn describe_rate(per_second: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_logged_message_of_a_listed_type_is_repeated() {
+        for (line, is_repeated) in [
+            (r#"Sent {"body":{"type":"cas"}}"#, true),
+            ("got {'type': 'cas'}", true),
+            (r#"Sent {"body":{"type":"cas_ok"}}"#, false),
+            (r#"ERROR: no handler for {"type":"cas"}"#, false),
+            ("cas failed", false),
+        ] {
+            assert_eq!(logs_message(line, &["cas".into()]), is_repeated, "{line}");
+        }
+    }
 
     #[test]
     fn a_low_rate_has_decimals() {

@@ -385,7 +385,10 @@ impl Writer<'_> {
         let errors = &self.results.errors;
         let short = match self.main.map(|main| main.reason) {
             Some(Reason::NoSuccess(_) | Reason::Unavailable) => Some((0, Kind::Example)),
-            Some(Reason::Anomaly) => errors.iter().position(|error| error.is_absorbed).zip(Some(Kind::Note)),
+            // A refused `cas` is normal, so it is a lead only if no cause is known.
+            Some(Reason::Anomaly) if self.results.why.is_empty() => {
+                errors.iter().position(|error| error.is_absorbed).zip(Some(Kind::Note))
+            }
             _ => None,
         };
         for (index, error) in errors.iter().enumerate() {

@@ -42,13 +42,18 @@ impl Calls {
         let index = results.call_index(world);
         let messages = Messages::new(world, index);
 
-        let all = BTreeSet::from_iter(operations).into_iter().map(|operation| Self {
+        // The wrong operation is first, so it gets the messages that several operations share.
+        let mut described = BTreeSet::new();
+        let all = operations.into_iter().map(|operation| Self {
             operation,
-            steps: messages.steps(operation),
+            steps: messages.steps(operation, &mut described),
             is_wrong: operation == wrong,
             has_caused_messages: index.messages_of(operation).nth(1).is_some(),
         });
-        all.filter(|calls| !calls.steps.is_empty()).collect()
+        let mut all: Vec<_> = all.filter(|calls| !calls.steps.is_empty()).collect();
+        all.sort_by_key(|calls| calls.operation);
+        all.dedup_by_key(|calls| calls.operation);
+        all
     }
 
     pub(crate) fn title(&self) -> String {

@@ -1,6 +1,6 @@
 //! Lists the messages of one operation as lines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::hash::Hash;
 
@@ -71,7 +71,9 @@ impl<'a> Messages<'a> {
     }
 
     /// Returns no steps if the journal lacks the request.
-    pub(super) fn steps(&self, operation: usize) -> Vec<Step> {
+    ///
+    /// `described` has the messages of unknown operations in earlier steps. They are not described again.
+    pub(super) fn steps(&self, operation: usize, described: &mut BTreeSet<usize>) -> Vec<Step> {
         let own: Vec<_> = self.index.messages_of(operation).collect();
         if own.is_empty() {
             return Vec::new();
@@ -89,7 +91,8 @@ impl<'a> Messages<'a> {
         } else {
             self.add_steps(&shown, operation, &mut steps);
         }
-        let unassigned = self.unassigned(&self.in_order(own.iter().map(|&message| (message, 1))), end);
+        let mut unassigned = self.unassigned(&self.in_order(own.iter().map(|&message| (message, 1))), end);
+        unassigned.retain(|&message| described.insert(message));
         steps.extend(self.describe_unassigned(&unassigned, operation));
         if self.is_after_journal(end) {
             steps.push(remark("… the journal is full, so it lacks all later messages".to_owned()));
@@ -117,7 +120,7 @@ impl<'a> Messages<'a> {
                     &mut steps,
                 );
                 let lines = steps.into_iter().map(|step| remark(format!("  {}", step.text)));
-                [remark(format!("meanwhile, {count} whose operation is unknown:"))]
+                [remark("meanwhile, messages whose operation is unknown:".to_owned())]
                     .into_iter()
                     .chain(lines)
                     .collect()
