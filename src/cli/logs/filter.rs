@@ -1,5 +1,6 @@
 //! The options that select events.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -16,6 +17,16 @@ use crate::workbench::text::format;
 /// The names for `--type` that each test has.
 const CATEGORIES: [&str; 7] = ["operation", "message", "drop", "fault", "stderr", "state", "note"];
 
+/// The further words in the column of events. A type of the test with such a name wins, as `send` does in `kafka`.
+const EVENTS: [(&str, Kind); 6] = [
+    ("invoke", Kind::Invoke),
+    ("ok", Kind::Ok),
+    ("fail", Kind::Fail),
+    ("info", Kind::Info),
+    ("send", Kind::Send),
+    ("receive", Kind::Receive),
+];
+
 /// Maximum names that an error lists.
 const LISTED_MAX: usize = 20;
 
@@ -31,7 +42,7 @@ pub(super) struct Filter {
     /// Show only events up to this time of the test
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     to: Option<Duration>,
-    /// Show only these types: operation, message, drop, fault, stderr, state, note, or the type of a message, operation or fault
+    /// Show only these types: operation, message, drop, fault, stderr, state, note, an event such as invoke or fail, or the type of a message, operation or fault
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     types: Vec<String>,
     /// Do not show these types
@@ -40,6 +51,9 @@ pub(super) struct Filter {
     /// Show only events whose body or text contains this text; repeatable
     #[arg(long = "grep", visible_alias = "text", value_name = "TEXT", allow_hyphen_values = true)]
     texts: Vec<String>,
+    /// The [`EVENTS`] that are no type of the test.
+    #[arg(skip)]
+    events: OnceCell<Vec<(&'static str, Kind)>>,
 }
 
 impl Filter {
@@ -63,7 +77,8 @@ impl Filter {
 
         let names = || log.records.iter().filter_map(|record| record.name.as_deref());
         for name in self.types.iter().chain(&self.hide) {
-            if !CATEGORIES.contains(&&**name) && !names().any(|found| found == name) {
+            let is_event = EVENTS.iter().any(|(word, _)| word == name);
+            if !CATEGORIES.contains(&&**name) && !is_event && !names().any(|found| found == name) {
                 let categories = CATEGORIES.join(", ");
                 print_note(&format_args!(
                     "no event has the type {name}; types: {categories}, {}",
@@ -78,12 +93,16 @@ impl Filter {
         let body = log.message(record).map(|message| message.body.get());
         let contains =
             |text: &str| body.into_iter().chain(record.text.as_deref()).any(|own| own.contains(text));
+        let is_type = |word| log.records.iter().any(|record| record.name.as_deref() == Some(word));
+        let events =
+            self.events.get_or_init(|| EVENTS.into_iter().filter(|&(word, _)| !is_type(word)).collect());
+        let is_named = |name: &str| has_type(record, name) || events.contains(&(name, record.event));
         let is_of_all_nodes = record.node.is_none() && record.nodes.is_empty();
 
         self.is_in_time(record)
             && (is_of_all_nodes || allows(&self.nodes, |name| involves(record, name, log)))
-            && allows(&self.types, |name| has_type(record, name))
-            && !self.hide.iter().any(|name| has_type(record, name))
+            && allows(&self.types, is_named)
+            && !self.hide.iter().any(|name| is_named(name))
             && allows(&self.texts, contains)
     }
 

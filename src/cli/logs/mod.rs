@@ -17,6 +17,7 @@ use crate::args::seconds;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::StoreArgs;
+use crate::cli::store::failure::Failure;
 use crate::time::Duration;
 use crate::workbench::events::calls::Calls;
 use crate::workbench::events::log::Log;
@@ -27,10 +28,14 @@ use crate::workbench::text::format::{self, counted};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "each one is a flag")]
 pub(super) struct LogsArgs {
     /// Folder of a report, or a file in it [default: the latest test in --store]
     #[arg(conflicts_with = "store")]
     report: Option<PathBuf>,
+    /// Show the newest test that did not pass, which `test --last` repeats
+    #[arg(long, conflicts_with = "report")]
+    last: bool,
     #[command(flatten)]
     store: StoreArgs,
     /// Show the messages of the wrong operation, and about 50 events around the moment at which the test went wrong
@@ -79,7 +84,10 @@ fn target(text: &str) -> Result<Target, &'static str> {
 }
 
 pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
-    let (log, calls) = read(&report_folder(args.report.as_deref().unwrap_or(&args.store.path))?)?;
+    let store = &args.store.path;
+    let report =
+        if args.last { last_failure(store) } else { report_folder(args.report.as_deref().unwrap_or(store)) };
+    let (log, calls) = read(&report?)?;
     args.filter.check(&log)?;
     let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
     if let Some(time) = args.at {
@@ -122,6 +130,19 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         print_note(&format_args!("--full also lists {}", counted(records.len() - shown, "later event")));
     }
     Ok(())
+}
+
+fn last_failure(store: &Path) -> io::Result<PathBuf> {
+    match Failure::newest(store, Err)? {
+        Some(Failure::Test(report)) => Ok(report),
+        Some(Failure::Task(task)) => {
+            Err(invalid(format!("--last: task {} has failed without a failed test", task.name)))
+        }
+        None => Err(invalid(format!(
+            "--last: {} has no failed test; omit --last for the latest test",
+            store.display()
+        ))),
+    }
 }
 
 /// Returns the number of events to print, so that the last event up to this time stays in the middle of the screen.
