@@ -52,22 +52,22 @@ struct Cli {
 }
 
 const EXAMPLES: &str = "Examples:
-  messenger new my-node --lang python
-  messenger test -w echo --bin ./my-node/node.py --time-limit 5
+  messenger new my-node --lang python && cd my-node
+  messenger test --task 3c      # an exercise of Gossip Glomers
+  messenger test --last         # its failure again, after your fix
+  messenger explore --for 60    # a search for rarer bugs
+  messenger test -w echo --bin ./node.py --time-limit 5
   messenger explore -w broadcast --planted
-  messenger logs --type stderr,fault
-  messenger bench --bin ./my-node/node.py
-  messenger grade gossip-glomers --bin './{name}'
 
 Without a subcommand, messenger is a node itself: `messenger node --help` has its options.";
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 enum Command {
-    #[command(flatten)]
-    Workbench(WorkbenchCommand),
     /// Create a folder with a node in Rust, Python, Go or JavaScript
     New(new::NewArgs),
+    #[command(flatten)]
+    Workbench(WorkbenchCommand),
     /// Serve the reports of earlier tests over HTTP
     Serve(serve::ServeArgs),
     /// Run one of messenger's own nodes on stdin and stdout
@@ -93,7 +93,7 @@ enum Command {
         /// Subcommand
         subcommand: Option<String>,
     },
-    /// Explain a subcommand, a workload, or a word from the output
+    /// Explain a subcommand, task or workload, or a word from the output
     Help(help::HelpArgs),
     /// The commands that only Maelstrom has
     #[command(hide = true, aliases = ["doc", "analyze"])]

@@ -9,7 +9,7 @@ use clap::{Arg, Args};
 
 use crate::args::{seconds, whole_number};
 use crate::cli::job::options::OutputArgs;
-use crate::cli::job::task::FIRST_SEED;
+use crate::cli::job::task::{FIRST_SEED, SUITE};
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;
 use crate::workbench::report::runs::GRADES_PAGE;
@@ -24,7 +24,7 @@ pub(super) const SEEDS_MAX: u64 = 1_000;
     mut_arg("junit_stable_names", |arg| arg.help(STABLE_NAMES_HELP)))]
 pub(crate) struct GradeArgs {
     /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file of at most 4 MiB
-    #[arg(value_name = "SUITE", value_parser = SuiteParser, hide_possible_values = true)]
+    #[arg(value_name = "SUITE", default_value = SUITE, value_parser = SuiteParser, hide_possible_values = true)]
     pub(super) suite: PathBuf,
     /// Program to grade; {name} and {workload} are replaced by the name and workload of each task [default: messenger's own
     /// nodes]
@@ -71,7 +71,7 @@ pub(crate) struct GradeArgs {
     #[arg(long)]
     pub(super) json: bool,
     /// Print each task with its full reason on a terminal too
-    #[arg(long)]
+    #[arg(long, visible_short_alias = 'v')]
     pub(super) verbose: bool,
     /// Write the points to this file as CSV, with a row for each submission
     #[arg(long, value_name = "FILE")]

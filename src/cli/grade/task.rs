@@ -234,13 +234,14 @@ impl Attempt<'_> {
             |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
         let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
         let all_seeds = self.grader.flags(&graded.task.name).without(&["--seed", "--seeds"]);
-        // `test --last` would repeat only this seed, so record the gap that its pass will have. With
-        // `--task`, `--last` computes that gap itself.
+        // `--last` does not read the suite, so the report has to describe the other tests.
         if !flags.has("--task")
             && let Some(gap) =
-                Gap::of_seeds(1, test.whole_count, || self.grader.line.command("grade", &all_seeds))
+                Gap::of_seeds(1, test.whole.count, || self.grader.line.command("grade", &all_seeds))
         {
-            flags = flags.with("--gap-of-last", gap.to_string());
+            flags = flags
+                .with("--gap-of-last", gap.to_string())
+                .with("--task-tests", serde_json::to_string(&test.whole)?);
         }
         graded.test = None;
 

@@ -8,13 +8,14 @@ use std::time::Duration;
 use super::args::{GradeArgs, SEEDS_MAX};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::{Flags, POSITIONAL};
-use crate::cli::job::task::{self, SUITE};
+use crate::cli::job::task::{self, FIRST_SEED, SUITE};
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
 use crate::cli::job::{flag_warnings, plan_folder, plans};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
+use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -28,8 +29,8 @@ pub(super) struct Test {
     pub(super) flags: Flags,
     pub(super) workload: &'static dyn Workload,
     pub(super) seeds: Vec<u64>,
-    /// Number of tests that the suite gives the task. `--seeds` does not change it.
-    pub(super) whole_count: u64,
+    /// All tests of the task, also if `--seeds` selects others.
+    pub(super) whole: TaskTests,
     /// Whether the only test runs the seeds that its plan needs.
     pub(super) has_seeds_of_plan: bool,
     /// The gaps that the settings and the seeds show.
@@ -98,7 +99,11 @@ impl Test {
             flags,
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
-            whole_count: default,
+            whole: TaskTests {
+                rules: task.rules(),
+                first_seed: if count.is_some() { FIRST_SEED } else { first },
+                count: default,
+            },
             has_seeds_of_plan,
             gaps,
             flag_warnings: warnings,

@@ -1,5 +1,6 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
+mod tasks;
 mod words;
 
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Args, Command};
 
+use crate::cli::job::long_help;
 use crate::cli::job::options::with_workloads;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, invalid, print, print_styled};
@@ -22,7 +24,7 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(in crate::cli) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project, verdicts or glossary; or a word from the output, such as lost, G1b or time scale
+    /// A subcommand; a task, such as 3c; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project, verdicts or glossary; or a word from the output, such as lost, G1b or time scale
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Vec<String>,
 }
@@ -85,7 +87,7 @@ const TOPICS: [Topic; 8] = [
 
 /// Sets the workloads of all subcommands, and the topics that `help` accepts. Shell completions list these names.
 pub(in crate::cli) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
-    let command = with_workloads(command, all);
+    let command = with_workloads(command, all).mut_subcommand("test", long_help::with_headings);
     let topics = Topics::of(&command, all);
     command.mut_subcommand("help", |help| {
         help.mut_arg("topic", |arg| arg.value_parser(topics).hide_possible_values(true))
@@ -164,6 +166,13 @@ pub(in crate::cli) fn run(
     program.build();
     if args.topic.is_empty() {
         return print(overview(&mut program, all).as_bytes()).map(|()| ExitCode::SUCCESS);
+    }
+    if let Some(text) = tasks::help(&args.topic, Screen::of_stdout(false)) {
+        print_styled(&text)?;
+        // 1 is also the code of an error.
+        if args.topic != ["1"] {
+            return Ok(ExitCode::SUCCESS);
+        }
     }
     let help = program.find_subcommand("help").expect("this subcommand is running");
     let topic = match Topics::of(&program, all).find(&args.topic, help) {

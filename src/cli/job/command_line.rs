@@ -11,17 +11,17 @@ use clap::error::ErrorKind;
 use clap::{Args, Command, FromArgMatches};
 
 use super::flags::{Flags, one_line, values_of};
+use super::guesses::{as_test, has_option, suggestion, with_two_hyphens};
 use super::nodes::is_own_node;
 use super::options::{self, NO_PROJECT, NameOrPath};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
-use super::result_files;
 use super::short_help::shorten;
+use super::{guesses, result_files, short_command};
 use crate::args::missing_equals_sign;
-use crate::cli::print::shell::{program_name, program_path, quoted};
+use crate::cli::print::shell::{program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error, print_note};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::workload;
 
 /// A command of this program.
 pub(in crate::cli) struct CommandLine<'a> {
@@ -80,7 +80,7 @@ impl<'a> CommandLine<'a> {
             _ => Err(error),
         });
 
-        let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
+        let (args, flags) = parsed.map_err(|error| print_clap_error(error, program, &given))?;
         let line = Self { own, flags, typed, project, warnings: Mutex::default(), gaps: Mutex::default() };
         line.prepare().map_err(|error| exit_code(Err(error)))?;
         Ok((args, line))
@@ -165,7 +165,7 @@ impl<'a> CommandLine<'a> {
         parse().map_err(|error| invalid(one_line(&error)))
     }
 
-    /// Returns a shell command with these flags and no others. It builds the program first.
+    /// Returns a shell command that has the effect of these flags and no others. It builds the program first.
     pub(in crate::cli) fn command(&self, subcommand: &str, flags: &Flags) -> String {
         self.command_of(&self.own.command(), subcommand, flags)
     }
@@ -180,8 +180,12 @@ impl<'a> CommandLine<'a> {
 
     fn command_of(&self, program: &str, subcommand: &str, flags: &Flags) -> String {
         let mut steps = Vec::from_iter(self.project.folder.as_deref().map(change_folder));
-        steps.extend(self.project.build.as_ref().map(ToString::to_string));
-        steps.push(self.command_in(Path::new(""), program, subcommand, flags));
+        if let Some(short) = short_command::in_project(&self.project, subcommand, flags) {
+            steps.push(format!("{program} {subcommand} {short}"));
+        } else {
+            steps.extend(self.project.build.as_ref().map(ToString::to_string));
+            steps.push(self.command_in(Path::new(""), program, subcommand, flags));
+        }
         steps.join(" && ")
     }
 
@@ -203,13 +207,14 @@ fn change_folder(folder: &Path) -> String {
     format!("cd {}", quoted(OsStr::new(folder)))
 }
 
-fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) -> ExitCode {
+fn print_clap_error(mut error: clap::Error, program: &Command, given: &[String]) -> ExitCode {
     let command = given.first().and_then(|word| program.find_subcommand(word)).unwrap_or(program);
     if let Some(text) = missing_equals_sign(command, given).filter(|_| error.use_stderr()) {
         print_error(&text);
         return INVALID_ARGUMENTS.into();
     }
 
+    guesses::add_tip(&mut error, program);
     let printed = error.print();
     // clap also returns the help and the version as errors.
     if error.exit_code() == 0 {
@@ -219,42 +224,4 @@ fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) ->
         let _ = writeln!(io::stderr(), "\n{}", suggestion(&words));
     }
     INVALID_ARGUMENTS.into()
-}
-
-fn suggestion(words: &str) -> String {
-    format!("Did you mean `{} {words}`?", program_name())
-}
-
-fn has_option(command: &Command, word: &str) -> bool {
-    let word = word.trim_start_matches('-');
-    let name = word.split_once('=').map_or(word, |(name, _)| name);
-    command.get_arguments().any(|arg| arg.get_long() == Some(name))
-}
-
-/// Returns the corrected arguments if a long option has only one hyphen, such as `-bin`.
-fn with_two_hyphens(command: &Command, given: &[String]) -> Option<String> {
-    let subcommand = command.find_subcommand(given.first()?)?;
-    // The words after `--` are for the nodes.
-    let index = given.iter().take_while(|word| *word != "--").position(|word| {
-        let has_one_hyphen = word.starts_with('-') && !word.starts_with("--");
-        has_one_hyphen && word.len() > 2 && has_option(subcommand, word)
-    })?;
-
-    let mut words = given.to_vec();
-    words[index].insert(0, '-');
-    Some(words.join(" "))
-}
-
-/// Returns the corrected arguments if `test` or `test -w` is missing, as in `messenger -w echo` or `messenger echo`.
-fn as_test(command: &Command, given: &[String]) -> Option<String> {
-    let (first, rest) = given.split_first()?;
-    let test = command.find_subcommand("test")?;
-
-    if workload::by_name(first).is_some() {
-        return Some(format!("test -w {first} {}", rest.join(" ")).trim_end().to_owned());
-    }
-    if first == "-w" || (first.starts_with("--") && has_option(test, first)) {
-        return Some(format!("test {}", given.join(" ")));
-    }
-    None
 }

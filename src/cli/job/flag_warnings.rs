@@ -199,7 +199,8 @@ fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io:
         has_test && !is_typed(&["--task"])
     };
 
-    let option = if !is_for_program && task::select(&[text.to_lowercase()]).is_ok() {
+    let called = task::called(&text).filter(|_| !has_test && !is_typed(&["--bin"]));
+    let option = if called.is_some() || (!is_for_program && task::select(&[text.to_lowercase()]).is_ok()) {
         "--task"
     } else if !is_typed(&["--bin"]) && (args.bin.is_none() || !has_test) && workload::by_name(&text).is_some()
     {
@@ -212,6 +213,9 @@ fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io:
 
     let mut words: Vec<_> = line.typed.iter().map(|word| quoted(word)).collect();
     let index = line.typed.iter().rposition(|other| other == word).unwrap_or(words.len());
+    if let Some((word, task)) = words.get_mut(index).zip(called) {
+        task.number().clone_into(word);
+    }
     words.insert(index, option.to_owned());
     Err(invalid(format!(
         "unexpected argument {}: did you mean `{} {}`?",

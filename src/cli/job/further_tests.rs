@@ -13,7 +13,7 @@ use super::task;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload::is_program;
 
-/// Returns the gap of `--last` if its failure is one of several tests of a task. `flags` are those of that test.
+/// Returns the gap of a repetition that runs only one of several tests of a task. `flags` are those of that test.
 pub(super) fn gap_of_task(
     failure: &RecordedTest,
     flags: &Flags,

@@ -1,4 +1,4 @@
-//! `--last`: the job of the newest test that did not pass.
+//! `--last`: the jobs of the newest test that did not pass, and of its task.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,76 +21,147 @@ use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::origin::Extent;
 
-/// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
-///
-/// The job runs the plan of the report, or else its recorded flags. The flags of the command line win over both.
-pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
-    let (report, task) = newest_report(&args.output.store.path, line)?;
-    let earlier = RecordedTest::new(Outcome::read(&report)?, &report);
-    let mut recorded = earlier.flags(line).map_err(with_path(&report))?;
-    // The plan of a test that ended early has only the part before the end. A very long test has no plan.
-    let lacks_whole_plan = earlier.outcome.failure.is_some()
-        || earlier.outcome.is_shortened
-        || !report.join("plan.json").exists();
-    if lacks_whole_plan {
-        recorded = without_cut_plan(recorded, line)?;
-    }
-    let runs_flags = lacks_whole_plan && !recorded.is_empty();
-    let mut repeated = if runs_flags {
-        recorded.clone()
-    } else {
-        Flags::default().with("--plan", &report).chain(&recorded.only(&TASK_FLAGS)).chain(&task)
-    };
+/// The jobs of `test --last`, with the program of the command line.
+pub(in crate::cli) struct Last<'a> {
+    /// A line that names the last failure.
+    pub(in crate::cli) heading: String,
+    pub(in crate::cli) failed_test: Job<'a>,
+    /// All tests of its task, which run if it passes.
+    pub(in crate::cli) task: Option<Job<'a>>,
+}
 
-    // The repetition keeps the recorded kind of time unless a flag changes it: with the other kind, the test
-    // can pass although the node has the bug.
-    let was_virtual = earlier.subject.is_virtual;
-    if args.job.sim && !was_virtual {
-        print_note(&"the last failure was in real time, and may not occur in virtual time");
-    }
-    let mut given = line.flags.without(&["--last"]);
-    if args.job.load.workload.0.name() != earlier.outcome.workload.name {
-        // The project can name a workload program, although another workload has failed.
-        given = given.without(&["-w"]);
-    }
-    // A workload program runs only if the command line or the project names it, never a report alone.
-    if let Some(path) = repeated.workload_program() {
-        if repeated.has("--plan") {
-            repeated = repeated.without(&["-w"]);
-        } else if !given.has("-w") {
-            return Err(invalid(program::not_named(path.file_name().unwrap_or_default().display())));
-        }
-    }
-    // A given `--node` can select a built-in node, so it does not replace the recorded names of nodes.
-    let flags = repeated.filter(|flag| !given.has(&flag.name) || flag.name == "--node").chain(&given);
-    let mut job = Job::new(flags.with_switch("--sim", was_virtual && !args.no_sim), line)?;
-    // The plan and the seed are no change of the task, but the other flags of the test can be.
-    if let Some(exercise) = &mut job.task {
-        exercise.changes = task::changes(&exercise.task, &recorded, line)?;
-        exercise.omissions = given.only(&["--seed"]);
-    }
-    if let Some(gap) = gap_of_task(&earlier, &recorded.chain(&task), &job.program, line)? {
+/// The last failure, as its report records it.
+struct Failed {
+    report: PathBuf,
+    test: RecordedTest,
+    /// The flags of the test, with its task.
+    flags: Flags,
+    /// Whether these flags repeat it, and not the plan of the report.
+    runs_flags: bool,
+}
+
+pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<Last<'a>> {
+    let failed = Failed::read(&args.output.store.path, line)?;
+    let given = failed.given_flags(args, line);
+    let failed_test = failed.job(&given, line)?;
+    let task = failed.job_of_task(&given, line)?;
+    if task.is_none()
+        && let Some(gap) = gap_of_task(&failed.test, &failed.flags, &failed_test.program, line)?
+    {
         line.add_gap_of_pass(gap);
     }
-    job.gap_of_last.clone_from(&earlier.outcome.gap_of_last);
-    recorded::check(None, Some(&earlier), &job.program, line)?;
-    job.check()?;
-    // A job that runs recorded flags reads no plan file, so copy the mark of a data race from the outcome.
-    job.plan.origin.was_data_race |= of_outcome(&earlier.outcome, &job.plan).was_data_race;
-    if job.gaps(line).contains(&Gap::NoRaceDetector) {
-        line.add_gap(Gap::NoRaceDetector);
-    }
-    // If the reduced plan passes, the seeds of the plan that `--regressions` has saved run next.
-    if let Some(file) = earlier.outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
-        let of_file = Job::new(job.flags.with("--plan", file), line)?;
-        if let TestSeeds::OfPlan { saved } = &mut job.seeds {
-            *saved = Some(Box::new(of_file));
+
+    let whole = if failed.runs_flags && !failed.flags.has("--plan") { " as a whole" } else { "" };
+    let rules =
+        failed_test.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
+    let heading = format!("repeating {}{whole}{}", failed.report.display(), rules.unwrap_or_default());
+    Ok(Last { heading, failed_test, task })
+}
+
+impl Failed {
+    fn read(store: &Path, line: &CommandLine<'_>) -> io::Result<Self> {
+        let (report, task) = newest_report(store, line)?;
+        let test = RecordedTest::new(Outcome::read(&report)?, &report);
+        let mut flags = test.flags(line).map_err(with_path(&report))?;
+        // The plan of a test that ended early has only the part before the end. A very long test has no plan.
+        let lacks_whole_plan =
+            test.outcome.failure.is_some() || test.outcome.is_shortened || !report.join("plan.json").exists();
+        if lacks_whole_plan {
+            flags = without_cut_plan(flags, line)?;
         }
+        Ok(Self {
+            report,
+            test,
+            runs_flags: lacks_whole_plan && !flags.is_empty(),
+            flags: flags.chain(&task),
+        })
     }
 
-    let whole = if runs_flags && !recorded.has("--plan") { " as a whole" } else { "" };
-    let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
-    Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
+    /// Returns the flags of the command line that apply to the repetition.
+    fn given_flags(&self, args: &TestArgs, line: &CommandLine<'_>) -> Flags {
+        // The repetition keeps the recorded kind of time unless a flag changes it: with the other kind, the test
+        // can pass although the node has the bug.
+        let was_virtual = self.test.was_virtual();
+        if args.job.sim && !was_virtual {
+            print_note(&"the last failure was in real time, and may not occur in virtual time");
+        }
+        let given = line.flags.without(&["--last"]).with_switch("--sim", was_virtual && !args.no_sim);
+
+        // The project can name a workload program, although another workload has failed.
+        let has_same_workload = args.job.load.workload.0.name() == self.test.outcome.workload.name;
+        if has_same_workload { given } else { given.without(&["-w"]) }
+    }
+
+    /// Returns the job that repeats the test.
+    fn job<'a>(&self, given: &Flags, line: &CommandLine<'a>) -> io::Result<Job<'a>> {
+        let of_plan = || Flags::default().with("--plan", &self.report).chain(&self.flags.only(&TASK_FLAGS));
+        let mut job =
+            self.job_with(if self.runs_flags { self.flags.clone() } else { of_plan() }, given, line)?;
+        // The plan and the seed are no change of the task, but the other flags of the test can be.
+        if let Some(exercise) = &mut job.task {
+            exercise.changes = task::changes(&exercise.task, &self.flags, line)?;
+        }
+        recorded::check(None, Some(&self.test), &job.program, line)?;
+        job.check()?;
+
+        // A job that runs recorded flags reads no plan file, so copy the mark of a data race from the outcome.
+        let outcome = &self.test.outcome;
+        job.plan.origin.was_data_race |= of_outcome(outcome, &job.plan).was_data_race;
+        if job.gaps(line).contains(&Gap::NoRaceDetector) {
+            line.add_gap(Gap::NoRaceDetector);
+        }
+        // If the reduced plan passes, the seeds of the plan that `--regressions` has saved run next.
+        if let Some(file) = outcome.saved.as_deref().filter(|file| Path::new(file).is_file()) {
+            let of_file = Job::new(job.flags.with("--plan", file), line)?;
+            if let TestSeeds::OfPlan { saved } = &mut job.seeds {
+                *saved = Some(Box::new(of_file));
+            }
+        }
+        Ok(job)
+    }
+
+    /// Returns the job of the test's task, if that has further tests, and no given flag selects others.
+    ///
+    /// It includes the failed seed, because a plan has only the operations that the node with the bug got.
+    fn job_of_task<'a>(&self, given: &Flags, line: &CommandLine<'a>) -> io::Result<Option<Job<'a>>> {
+        let leaves_virtual_time = self.test.was_virtual() && !given.has("--sim");
+        if task::selects_seeds(given) || leaves_virtual_time {
+            return Ok(None);
+        }
+        let Some(flags) = task::all_tests(&self.flags, self.test.outcome.task_tests.as_ref()) else {
+            return Ok(None);
+        };
+        let job = self.job_with(flags, given, line)?;
+        job.check().map(|()| (job.count() > 1).then_some(job))
+    }
+
+    /// Resolves recorded flags. The given ones win.
+    fn job_with<'a>(
+        &self,
+        mut recorded: Flags,
+        given: &Flags,
+        line: &CommandLine<'a>,
+    ) -> io::Result<Job<'a>> {
+        // A workload program runs only if the command line or the project names it, never a report alone.
+        if let Some(path) = recorded.workload_program() {
+            if recorded.has("--plan") {
+                recorded = recorded.without(&["-w"]);
+            } else if !given.has("-w") {
+                return Err(invalid(program::not_named(path.file_name().unwrap_or_default().display())));
+            }
+        }
+        // A given `--node` can select a built-in node, so it does not replace the recorded names of nodes.
+        let mut job = Job::new(
+            recorded.filter(|flag| !given.has(&flag.name) || flag.name == "--node").chain(given),
+            line,
+        )?;
+        if let Some(exercise) = &mut job.task {
+            exercise.omissions = given.only(&["--seed"]);
+        }
+        job.gap_of_last.clone_from(&self.test.outcome.gap_of_last);
+        job.task_tests.clone_from(&self.test.outcome.task_tests);
+        Ok(job)
+    }
 }
 
 /// Whether `test --last` without further flags repeats the test of a report, with the same nodes.

@@ -265,7 +265,7 @@ pub(in crate::cli) struct LoggingArgs {
     #[arg(long)]
     pub(in crate::cli) log_stderr: bool,
     /// Print the full summary on a terminal too
-    #[arg(long)]
+    #[arg(long, visible_short_alias = 'v')]
     pub(in crate::cli) verbose: bool,
     /// Log each message that is sent
     #[arg(long)]

@@ -10,7 +10,7 @@ use super::options::{NO_PROJECT, describes_test};
 use super::plans::report_of;
 use super::program::Program;
 use super::test_args::TestArgs;
-use crate::cli::print::shell::quoted;
+use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::SUBMISSIONS;
 use crate::workbench::report::outcome::{Outcome, Subject};
@@ -119,7 +119,9 @@ impl RecordedTest {
         // A `NodeProgram` tests itself.
         let command = self.outcome.command.as_deref().map(quoted_words).unwrap_or_default();
         let has_bin = command.iter().any(|word| word == "--bin" || word.starts_with("--bin="));
-        if let Some(program) = command.first().filter(|_| !has_bin) {
+        // The command of a project has no `--bin` either.
+        let is_other = |program: &&String| !Path::new(program).ends_with(program_name()) && *program != "cd";
+        if let Some(program) = command.first().filter(|program| !has_bin && is_other(program)) {
             return format!("{program} {subcommand} {test}{sim}");
         }
 

@@ -93,6 +93,7 @@ const ROWS: &[(&str, &[Role])] = &[
     ("--shard", &[OneShard]),
     ("--shrink", &[OneShard]),
     ("--summary", &[OneShard]),
+    ("--task-tests", &[OneRun]),
     ("--time-scale", &[]),
     ("--topology", &[]),
     ("--username", &[]),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::CommandLine;
 use super::flags::Flags;
+use super::last::Last;
 use super::test::Job;
 use super::test_args::TestArgs;
 use super::{flag_warnings, last, plan_folder, recorded, task};
@@ -19,8 +20,7 @@ pub(in crate::cli) enum Jobs<'a> {
     Tests(Vec<Job<'a>>),
     /// The plans of a folder.
     Plans(Vec<(PathBuf, Job<'a>)>),
-    /// The last failure, with a line that names it.
-    Last(String, Box<Job<'a>>),
+    Last(Box<Last<'a>>),
 }
 
 impl<'a> Jobs<'a> {
@@ -28,7 +28,7 @@ impl<'a> Jobs<'a> {
     pub(in crate::cli) fn resolve(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<Self> {
         flag_warnings::check(&args.job, line)?;
         if args.last {
-            return last::resolve(args, line).map(|(heading, job)| Self::Last(heading, Box::new(job)));
+            return last::resolve(args, line).map(|last| Self::Last(Box::new(last)));
         }
         let spread = args.job.load.latency_dist.unwrap_or_default();
         let job = |flags: Flags| {

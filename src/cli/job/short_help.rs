@@ -37,12 +37,22 @@ const ALL: [ShortHelp; 7] = [
         name: "test",
         about: "Run a workload, inject faults and check the results",
         groups: &[
-            ("Nodes", &[BIN, NODE_COUNT, ("sim", "Run in virtual time: quick and repeatable")]),
             (
-                "Load and faults",
+                "Tests",
                 &[
-                    ("workload", "Workload; `help` lists them"),
                     ("task", "Exercises of Gossip Glomers: 3c, 3 or 1,3c"),
+                    ("last", "Repeat the last failure, and then its task"),
+                    ("workload", "Workload; `help` lists them"),
+                    ("seed", "Seed of the test"),
+                    ("plan", "Repeat a plan or a report"),
+                ],
+            ),
+            (
+                "Nodes, load and faults",
+                &[
+                    BIN,
+                    NODE_COUNT,
+                    ("sim", "Run in virtual time: quick and repeatable"),
                     ("time-limit", "Duration without final reads"),
                     ("rate", "Operations per second"),
                     ("latency", "Mean latency between nodes"),
@@ -50,12 +60,8 @@ const ALL: [ShortHelp; 7] = [
                     ("fault", "One fault: 'kill n1 at 3s for 5s'"),
                 ],
             ),
-            (
-                "Repeating",
-                &[("seed", "Seed of the test"), ("plan", "Repeat a plan or a report; see also --last")],
-            ),
         ],
-        example: "-w echo --bin ./node.py --time-limit 5",
+        example: "--task 3c --sim --bin ./node.py",
     },
     ShortHelp {
         name: "explore",

@@ -1,4 +1,6 @@
 //! The task of a job: `--task` for an exercise of Gossip Glomers, and `--rules` for a task of another suite.
+//!
+//! Each command takes the seeds of a task from here: they are consecutive, from [`FIRST_SEED`] on.
 
 use std::io;
 use std::sync::LazyLock;
@@ -10,6 +12,7 @@ use super::options::{JobArgs, is_setting};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite, Task};
+use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::plan::Plan;
 
@@ -19,17 +22,22 @@ pub(in crate::cli) const SUITE: &str = GOSSIP_GLOMERS;
 /// The flags that name a task.
 pub(super) const TASK_FLAGS: [&str; 2] = ["--task", "--rules"];
 
+/// The flags that select seeds.
+const SEED_FLAGS: [&str; 2] = ["--seed", "--test-count"];
+
 /// The first seed of a task, unless an option sets it.
 pub(in crate::cli) const FIRST_SEED: u64 = 1;
 
 /// Number of tests in virtual time, unless the task or an option sets it.
 const DEFAULT_SEEDS: u64 = 3;
 
+static EXERCISES: LazyLock<Suite> = LazyLock::new(|| Suite::built_in(SUITE).expect("the suite is built in"));
+
 /// A task, and how a job differs from it.
 pub(in crate::cli) struct Exercise {
     pub(in crate::cli) task: Task,
     /// Whether it is a task of the course, and not of another suite.
-    pub(super) is_of_course: bool,
+    pub(in crate::cli) is_of_course: bool,
     /// The flags that make each test another one than the task's.
     pub(in crate::cli) changes: Flags,
     /// The flags that leave out tests of the task.
@@ -58,7 +66,7 @@ impl Exercise {
         }
 
         let is_complete = plan.settings.seed == FIRST_SEED && count >= test_count(&task, flags.has("--sim"));
-        let omissions = if is_complete { Flags::default() } else { flags.only(&["--seed", "--test-count"]) };
+        let omissions = if is_complete { Flags::default() } else { flags.only(&SEED_FLAGS) };
         let changes = changes(&task, flags, line)?;
         Ok(Self { task, is_of_course: flags.has("--task"), changes, omissions })
     }
@@ -81,10 +89,7 @@ pub(super) fn gap(changes: &Flags) -> Option<Gap> {
 }
 
 /// Returns the tasks of [`SUITE`] that the values of `--task` name.
-pub(super) fn select(values: &[String]) -> io::Result<Vec<&'static Task>> {
-    static EXERCISES: LazyLock<Suite> =
-        LazyLock::new(|| Suite::built_in(SUITE).expect("the suite is built in"));
-
+pub(in crate::cli) fn select(values: &[String]) -> io::Result<Vec<&'static Task>> {
     if values.is_empty() {
         return Ok(Vec::new());
     }
@@ -92,6 +97,13 @@ pub(super) fn select(values: &[String]) -> io::Result<Vec<&'static Task>> {
         let numbers: Vec<_> = EXERCISES.tasks.iter().map(Task::number).collect();
         invalid(format!("--task {name}: no such task; expected {}", numbers.join(", ")))
     })
+}
+
+/// Returns the first exercise with this word in its name, if its workload has another name: task 4 for `counter`.
+pub(super) fn called(word: &str) -> Option<&'static Task> {
+    let task =
+        EXERCISES.tasks.iter().find(|task| task.name.split_once('-').is_some_and(|(_, name)| name == word));
+    task.filter(|task| task.workload().as_deref() != Some(word))
 }
 
 /// Returns the only task that flags name.
@@ -117,6 +129,24 @@ pub(super) fn of(flags: &Flags) -> io::Result<Option<Task>> {
 /// Returns the number of tests of a task, unless an option sets it.
 pub(in crate::cli) fn test_count(task: &Task, is_virtual: bool) -> u64 {
     if is_virtual { task.seeds.unwrap_or(DEFAULT_SEEDS) } else { 1 }
+}
+
+/// Whether flags replace the seeds of a task or a plan.
+pub(super) fn selects_seeds(flags: &Flags) -> bool {
+    !flags.only(&SEED_FLAGS).is_empty()
+}
+
+/// Returns the flags of all tests of a task, from those of one test. Another suite has to describe the `others`.
+pub(super) fn all_tests(one: &Flags, others: Option<&TaskTests>) -> Option<Flags> {
+    if one.has("--task") {
+        return Some(one.without(&["--seed", "--plan"]));
+    }
+    let TaskTests { rules, first_seed, count } = others?;
+    Some(
+        one.with("--rules", rules)
+            .with("--seed", first_seed.to_string())
+            .with("--test-count", count.to_string()),
+    )
 }
 
 /// Returns the flags of a task's test.

@@ -18,6 +18,7 @@ use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::grade::Task;
+use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{Observations, effects, purpose};
 use crate::workbench::workload;
@@ -34,6 +35,8 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) task: Option<Exercise>,
     /// Whether a grade runs this job, for one seed of a task.
     is_graded: bool,
+    /// See [`TestArgs::task_tests`]. A repetition keeps it.
+    pub(in crate::cli) task_tests: Option<TaskTests>,
     /// See [`TestArgs::gap_of_last`]. A repetition keeps it.
     pub(in crate::cli) gap_of_last: Option<Gap>,
     /// The flags that resolve to this job.
@@ -60,82 +63,80 @@ pub(in crate::cli) enum TestSeeds<'a> {
     OfPlan { saved: Option<Box<Job<'a>>> },
 }
 
+impl TestSource {
+    fn of(flags: &Flags) -> Self {
+        match flags.value("--plan") {
+            Some(plan) => Self::Plan { report: RecordedTest::read(Path::new(plan)).map(Box::new) },
+            None if flags.has("--task") => Self::Exercise,
+            None => Self::Flags,
+        }
+    }
+
+    fn set_seed(&self, given: Option<u64>, plan: &mut Plan) {
+        match (given, self) {
+            (Some(seed), _) => plan.settings.set_seed(seed),
+            (None, Self::Exercise) => plan.settings.set_seed(FIRST_SEED),
+            (None, Self::Flags) => plan.settings.seed = fastrand::u64(..1 << 32),
+            (None, Self::Plan { .. }) => {}
+        }
+    }
+}
+
+impl TestSeeds<'_> {
+    fn new(count: u64, plan: &Plan, program: &Program<'_>, flags: &Flags) -> Self {
+        // A plan can state how many seeds its failure needs. Real time is too slow to run them all.
+        if plan.seed_counts.is_some() && program.is_virtual && !task::selects_seeds(flags) {
+            Self::OfPlan { saved: None }
+        } else {
+            Self::Fixed { count, has_given_first: flags.has("--seed") }
+        }
+    }
+}
+
 impl<'a> Job<'a> {
     /// Resolves flags of `messenger test` that have at most one task and one plan.
-    ///
-    /// The settings come from the file of `--plan`, or else from the given flags and those of the task. The
-    /// flags are parsed twice for a plan, because its file can name a task that adds flags.
-    pub(in crate::cli) fn new(mut flags: Flags, line: &CommandLine<'a>) -> io::Result<Self> {
-        for flag in flags.iter_mut() {
-            match (&*flag.name, &mut flag.value) {
-                (POSITIONAL, _) => NODE_ARGS.clone_into(&mut flag.name),
-                // Resolve links now: each test points `store/latest` to its own report.
-                ("--plan", Some(path)) => *path = plans::without_links(Path::new(path)).into(),
-                _ => {}
-            }
-        }
-
-        let source = match flags.value("--plan") {
-            Some(plan) => TestSource::Plan { report: RecordedTest::read(Path::new(plan)).map(Box::new) },
-            None if flags.has("--task") => TestSource::Exercise,
-            None => TestSource::Flags,
-        };
-        let planned = match source {
-            TestSource::Plan { .. } => line
-                .parse::<TestArgs>(flags.without(&["--task"]).words())?
-                .0
-                .job
-                .read_plan(line.own.workloads)?,
-            TestSource::Flags | TestSource::Exercise => None,
-        };
-        // A plan that has failed a task gets that task again, unless the flags select one. Without the task's
-        // rules, the plan would pass although the node is unchanged.
-        let recorded_flags = match planned.as_ref().and_then(|plan| plan.origin.failed_task.as_ref()) {
-            Some(failed) if flags.only(&TASK_FLAGS).is_empty() => Some(flags_of_test(&failed.flags, line)?),
-            _ => None,
-        };
-        if let Some(recorded) = &recorded_flags {
-            flags = flags.chain(&recorded.only(&TASK_FLAGS));
-        }
+    pub(in crate::cli) fn new(flags: Flags, line: &CommandLine<'a>) -> io::Result<Self> {
+        let flags = normalised(flags);
+        let source = TestSource::of(&flags);
+        let planned = read_plan(&flags, line)?;
+        let origin = flags_of_failed_task(planned.as_ref(), &flags, line)?;
+        let flags = flags.chain(&origin.clone().unwrap_or_default().only(&TASK_FLAGS));
 
         let task = task::of(&flags)?;
         let expanded =
             task.as_ref().map_or_else(|| Ok(flags.clone()), |task| task::expand(task, &flags, line))?;
         let (args, _) = line.parse::<TestArgs>(expanded.words())?;
         let mut plan = planned.map_or_else(|| args.plan(), Ok)?;
-        match (args.seed, &source) {
-            (Some(seed), _) => plan.settings.set_seed(seed),
-            (None, TestSource::Exercise) => plan.settings.set_seed(FIRST_SEED),
-            (None, TestSource::Flags) => plan.settings.seed = fastrand::u64(..1 << 32),
-            (None, TestSource::Plan { .. }) => {}
-        }
-
-        let has_given_seeds = flags.has("--seed") || flags.has("--test-count");
+        source.set_seed(args.seed, &mut plan);
         let count = match (&source, &task) {
-            (TestSource::Exercise, Some(task)) if !has_given_seeds => task::test_count(task, args.job.sim),
+            (TestSource::Exercise, Some(task)) if !task::selects_seeds(&flags) => {
+                task::test_count(task, args.job.sim)
+            }
             _ => args.test_count,
         };
+
         let mut task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
         // `--plan` would count as a change of the task. So compare the task with the flags that produced the plan.
-        if let (Some(exercise), Some(recorded)) = (&mut task, recorded_flags) {
-            exercise.changes = task::changes(&exercise.task, &recorded, line)?;
+        if let (Some(exercise), Some(origin)) = (&mut task, origin) {
+            exercise.changes = task::changes(&exercise.task, &origin, line)?;
         }
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
         if let (TestSource::Exercise, Some(exercise)) = (&source, &task) {
             follow_maelstrom(&mut plan, &exercise.task, &program);
-            if program.driver() == Driver::Traced {
-                overlap_handlers(&mut plan, &program);
-            }
+            overlap_handlers(&mut plan, &program);
         }
 
-        // A plan can state how many seeds its failure needs. Real time is too slow to run them all.
-        let seeds = if plan.seed_counts.is_some() && program.is_virtual && !has_given_seeds {
-            TestSeeds::OfPlan { saved: None }
-        } else {
-            TestSeeds::Fixed { count, has_given_first: flags.has("--seed") }
-        };
-        let gap_of_last = args.gap_of_last.clone().map(Gap::from);
-        Ok(Self { program, plan, source, seeds, task, is_graded: args.graded.is_some(), gap_of_last, flags })
+        Ok(Self {
+            seeds: TestSeeds::new(count, &plan, &program, &flags),
+            program,
+            plan,
+            source,
+            task,
+            is_graded: args.graded.is_some(),
+            task_tests: args.task_tests,
+            gap_of_last: args.gap_of_last.map(Gap::from),
+            flags,
+        })
     }
 
     /// The number of tests.
@@ -258,6 +259,41 @@ impl<'a> Job<'a> {
     }
 }
 
+/// Gives the arguments of the nodes one name, and resolves links: each test points `store/latest` to its own report.
+fn normalised(mut flags: Flags) -> Flags {
+    for flag in flags.iter_mut() {
+        match (&*flag.name, &mut flag.value) {
+            (POSITIONAL, _) => NODE_ARGS.clone_into(&mut flag.name),
+            ("--plan", Some(path)) => *path = plans::without_links(Path::new(path)).into(),
+            _ => {}
+        }
+    }
+    flags
+}
+
+fn read_plan(flags: &Flags, line: &CommandLine<'_>) -> io::Result<Option<Plan>> {
+    if !flags.has("--plan") {
+        return Ok(None);
+    }
+    let (args, _) = line.parse::<TestArgs>(flags.without(&["--task"]).words())?;
+    args.job.read_plan(line.own.workloads)
+}
+
+/// Returns the flags with which a plan has failed a task, unless the given ones select a task.
+///
+/// Without the rules of that task, the plan would pass although the node is unchanged.
+fn flags_of_failed_task(
+    plan: Option<&Plan>,
+    given: &Flags,
+    line: &CommandLine<'_>,
+) -> io::Result<Option<Flags>> {
+    let failed = plan.and_then(|plan| plan.origin.failed_task.as_ref());
+    failed
+        .filter(|_| given.only(&TASK_FLAGS).is_empty())
+        .map(|failed| flags_of_test(&failed.flags, line))
+        .transpose()
+}
+
 /// Returns the command that runs all seeds that the plan of these flags needs.
 fn command_with_all_seeds(flags: &Flags, line: &CommandLine<'_>) -> String {
     let flags = flags.without(&Role::OneRun.names()).without(&["--seed", "--sim", "--no-sim"]);
@@ -287,6 +323,9 @@ fn overlap_handlers(plan: &mut Plan, program: &Program<'_>) {
     /// This time has about a hundred of the rarest requests, `list_committed_offsets`.
     const STALLS_END: Duration = Duration::from_secs(6);
 
+    if program.driver() != Driver::Traced {
+        return;
+    }
     let settings = &mut plan.settings;
     settings.search.joins_messages = true;
     // A client commits right after the response to its poll, so `joins_messages` cannot join a commit with

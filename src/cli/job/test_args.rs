@@ -8,6 +8,7 @@ use super::nodes::check_fault_nodes;
 use super::options::{JobArgs, OutputArgs, options_in_plan};
 use crate::args::whole_number;
 use crate::workbench::driver::subject::Driver;
+use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::world::plan::Plan;
 
 #[derive(Args)]
@@ -41,7 +42,7 @@ pub(in crate::cli) struct TestArgs {
     /// The name, the limits and the requirements of a task of another suite, as JSON
     #[arg(long = "rules", hide = true, conflicts_with_all = ["task", "last"])]
     _rules: Option<String>,
-    /// Repeat the newest test that did not pass, with its task, and in virtual time if it used that
+    /// Repeat the newest test that did not pass, in virtual time if it used that; if it passes, run its whole task
     #[arg(long, conflicts_with_all = options_in_plan(), conflicts_with = "plan")]
     pub(in crate::cli) last: bool,
     /// Print the results as JSON, one test per line
@@ -56,7 +57,10 @@ pub(in crate::cli) struct TestArgs {
     /// A gap of that grade, for the report
     #[arg(long, hide = true, requires = "graded")]
     pub(in crate::cli) graded_gap: Vec<String>,
-    /// The gap of `--last` after this test, if its task has other tests that only `grade` can run
+    /// The tests of the task as JSON, for `--last`, if its suite is not that of `--task`
+    #[arg(long, hide = true, requires = "graded", value_parser = |text: &str| serde_json::from_str::<TaskTests>(text))]
+    pub(super) task_tests: Option<TaskTests>,
+    /// The gap of a repetition without these tests
     #[arg(long, hide = true, requires = "graded")]
     pub(in crate::cli) gap_of_last: Option<String>,
     #[command(flatten)]
@@ -73,10 +77,10 @@ const LATENCY_HELP: &str =
     "Mean latency of messages between nodes, in milliseconds [default: 0; with --sim, a varying 0.3]";
 
 const EXAMPLES: &str = "Examples:
-  Test a node in Python:
-    messenger test -w echo --bin ./node.py --time-limit 5
   Test the node of messenger.toml with an exercise of Gossip Glomers:
     messenger test --task 3c
+  Test a node in Python:
+    messenger test -w echo --bin ./node.py --time-limit 5
   Test 25 nodes in a slow network with partitions:
     messenger test -w broadcast --bin ./my-node --node-count 25 --rate 100 --latency 100 --time-limit 60 \
       --nemesis partition

@@ -3,12 +3,15 @@
 /// Units that stay in the row of their number.
 const UNITS: [&str; 3] = ["s", "ms", "%"];
 
+/// A command follows each of these labels, and ends its text.
+const BEFORE_COMMAND: [&str; 3] = ["repeat with: ", "run it with: ", "run them all with: "];
+
 /// Returns the columns that a text takes at most. Each character beyond the alphabets and punctuation counts as wide.
 pub(in crate::cli) fn width(text: &str) -> usize {
     text.chars().map(|c| if matches!(c, ..'\u{1100}' | '\u{2000}'..'\u{2300}') { 1 } else { 2 }).sum()
 }
 
-/// Breaks a text between words. A word or a command in backticks that is wider than `columns` has its own line.
+/// Breaks a text between words. A word or a command that is wider than `columns` has its own line.
 pub(in crate::cli) fn wrap(text: &str, columns: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     let (mut start, mut end) = (0, 0);
@@ -27,7 +30,8 @@ pub(in crate::cli) fn wrap(text: &str, columns: usize) -> Vec<&str> {
 fn breaks(text: &str) -> impl Iterator<Item = usize> {
     let has_code = text.matches('`').count().is_multiple_of(2);
     let mut is_in_code = false;
-    text.char_indices().filter_map(move |(index, c)| {
+    let command = BEFORE_COMMAND.iter().filter_map(|label| Some(text.find(label)? + label.len())).min();
+    text[..command.unwrap_or(text.len())].char_indices().filter_map(move |(index, c)| {
         is_in_code ^= has_code && c == '`';
         (c == ' ' && !is_in_code && !is_before_unit(text, index)).then_some(index)
     })
@@ -80,6 +84,10 @@ mod tests {
     fn commands_paths_and_times_are_not_broken() {
         assert_eq!(wrap("run `a b c d` at 1.5 s, ok", 8), ["run", "`a b c d`", "at", "1.5 s,", "ok"]);
         assert_eq!(wrap("see store/latest/index.html now", 8), ["see", "store/latest/index.html", "now"]);
+        assert_eq!(
+            wrap("so run them all with: a --b c --d", 9),
+            ["so run", "them all", "with:", "a --b c --d"]
+        );
         assert_eq!(wrap("an odd ` is text", 8), ["an odd `", "is text"]);
     }
 

@@ -10,12 +10,13 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use self::runner::Runner;
+use self::runner::{Runner, Scope};
 use super::interrupt::{check_signal, pass_on_signal};
 use super::job::command_line::CommandLine;
+use super::job::last::Last;
 use super::job::plans;
 use super::job::selection::Jobs;
-use super::job::task::{Exercise, SUITE};
+use super::job::task::{Exercise, SUITE, test_count};
 use super::job::test::Job;
 use super::job::test_args::TestArgs;
 use super::print::junit;
@@ -40,9 +41,9 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
     let status = Jobs::resolve(args, line).and_then(|jobs| match jobs {
         Jobs::Tests(jobs) => run_tests(&mut runner, &jobs),
         Jobs::Plans(jobs) => run_plans(&mut runner, &jobs),
-        Jobs::Last(heading, job) => {
-            is_virtual = job.program.is_virtual;
-            runner.announce(&heading).and_then(|()| run_one(&mut runner, &job))
+        Jobs::Last(last) => {
+            is_virtual = last.failed_test.program.is_virtual;
+            run_last(&mut runner, &last)
         }
     });
 
@@ -81,32 +82,74 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
             // a plan or `--rules`, but then it is only one test of that task.
             _ => return run_one(runner, job),
         };
-        let task = &exercise.task;
-        if runner.screen().is_none() {
-            runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
-        }
-
-        let status = runner.run(job)?;
+        let status = run_task(runner, job, exercise)?;
         if status != 0 {
             return Ok(status);
         }
+    }
+    Ok(0)
+}
+
+/// Runs the tests of a task until one fails, and returns the last exit status.
+fn run_task(runner: &mut Runner<'_>, job: &Job<'_>, exercise: &Exercise) -> io::Result<u8> {
+    let task = &exercise.task;
+    if runner.screen().is_none() && !task.about.is_empty() {
+        runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
+    }
+
+    runner.scope = Scope::Task;
+    let status = runner.run(job)?;
+    if status == 0 {
         runner
             .show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
         runner.show(&conclusion(job, exercise))?;
     }
-    Ok(0)
+    Ok(status)
+}
+
+/// Repeats the last failure. If it passes, its task decides the result.
+fn run_last(runner: &mut Runner<'_>, last: &Last<'_>) -> io::Result<u8> {
+    runner.announce(&last.heading)?;
+    let Some(task @ Job { task: Some(exercise), .. }) = &last.task else {
+        return run_one(runner, &last.failed_test);
+    };
+
+    runner.scope = Scope::BeforeTask;
+    let status = runner.run(&last.failed_test)?;
+    if status != 0 {
+        return Ok(status);
+    }
+    runner.announce(&format!(
+        "this test meets the rules of task {}; its {} tests follow",
+        exercise.label(),
+        task.count()
+    ))?;
+    let status = run_task(runner, task, exercise)?;
+    runner.print_repetition().map(|()| status)
 }
 
 /// Returns the last line of a task whose tests have passed. It says what was tested.
 fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     let label = format!("task {}: ", exercise.task.name);
-    let whose = whose(job);
-    let tests = counted(usize::try_from(job.count()).unwrap_or(usize::MAX), "test");
+    let tests = counted(usize::try_from(job.count()).unwrap_or(usize::MAX), "test") + whose(job);
+    let left_out = left_out(job, exercise).unwrap_or_default();
     let Some(gap) = exercise.gap() else {
-        return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{whose}"));
+        return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{left_out}"));
     };
-    let after = format!(": passed {tests}{whose}, but {gap}");
-    Text::from_verdict(&label, Verdict::Unknown, NOT_VERIFIED, &after)
+    Text::from_verdict(
+        &label,
+        Verdict::Unknown,
+        NOT_VERIFIED,
+        &format!(": passed {tests}, but {gap}{left_out}"),
+    )
+}
+
+/// Returns the end of the last line of an exercise whose other tests real time has left out.
+fn left_out(job: &Job<'_>, exercise: &Exercise) -> Option<String> {
+    let (ran, all) = (job.count(), test_count(&exercise.task, true));
+    let remedy = if cfg!(target_os = "linux") { ", --sim runs them all" } else { "" };
+    let is_short = exercise.is_of_course && !job.program.is_virtual && ran < all;
+    is_short.then(|| format!("; {ran} of {all} tests ran{remedy}"))
 }
 
 /// Returns the words after `passed` if the nodes are not the user's.
@@ -119,14 +162,17 @@ fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
     let is_verified = status == 0 && runner.weak_plans() == 0;
     if is_verified && let Some(exercise) = &job.task {
-        runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;
+        let left_out = left_out(job, exercise).unwrap_or_default();
+        runner.announce(&format!("this test meets the rules of task {}{left_out}", exercise.label()))?;
     }
     Ok(status)
 }
 
 /// Runs each plan, also after a failure, and returns the worst exit status.
 fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result<u8> {
-    runner.goes_on_after_failure = jobs.len() > 1;
+    if jobs.len() > 1 {
+        runner.scope = Scope::Folder;
+    }
     let mut statuses = Vec::new();
     let mut failed = Vec::new();
     for (file, job) in jobs {

@@ -46,9 +46,23 @@ pub(super) struct Runner<'a> {
     pub(super) cases: Vec<Case>,
     /// The gaps of each passed test that has some.
     pub(super) gaps: Vec<Gaps>,
-    /// Whether a later failure can replace the last one, as in a folder of plans.
-    pub(super) goes_on_after_failure: bool,
+    pub(super) scope: Scope,
+    /// With `--last --json`: the passed repetition, whose line waits for the tests of its task.
+    repetition: Option<Outcome>,
     so_far: SoFar,
+}
+
+/// What the tests of the running job are part of.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Each test stands for itself.
+    Single,
+    /// They are a task, which has one last line.
+    Task,
+    /// It repeats the last failure. If it passes, its task follows, so it has no case and no gaps of its own.
+    BeforeTask,
+    /// It is one of several plans, so a later failure can replace the last one.
+    Folder,
 }
 
 /// What the earlier tests of the running job have shown.
@@ -81,7 +95,8 @@ impl<'a> Runner<'a> {
             store,
             cases: Vec::new(),
             gaps: Vec::new(),
-            goes_on_after_failure: false,
+            scope: Scope::Single,
+            repetition: None,
             so_far: SoFar::default(),
         }
     }
@@ -109,20 +124,20 @@ impl<'a> Runner<'a> {
         Ok(0)
     }
 
-    /// Whether passed tests share one heading and print no summary: with `--task`, on a terminal.
+    /// Whether passed tests share one heading and print no summary: in a task, on a terminal.
     fn is_quiet(&self) -> bool {
-        !self.args.task.is_empty() && self.screen().is_some()
+        self.scope == Scope::Task && self.screen().is_some()
     }
 
     /// Returns how many of the tests after the first one can run at a time.
     ///
-    /// Only the tests of `--task` run in parallel. The seeds of a plain `--test-count` run one by one.
+    /// Only the tests of a task run in parallel. The seeds of a plain `--test-count` run one by one.
     fn threads_for(&self, job: &Job<'_>) -> usize {
         let logging = &self.args.job.logging;
         let prints_events = logging.log_stderr || logging.messages() != Logging::default();
         // A failure has to stop the later tests. Only a traced test allows that: a simulated handler can
         // loop. Parallel tests would also mix their printed events, and share the machine's ports and files.
-        if self.args.task.is_empty()
+        if self.scope != Scope::Task
             || job.program.driver() != Driver::Traced
             || prints_events
             || self.so_far.has_reached_machine
@@ -222,14 +237,19 @@ impl<'a> Runner<'a> {
         }
         self.so_far.has_reached_machine |= judged.world.waits().reaches_machine;
         let ended = self.write_report(test, judged, replay);
+        if self.scope == Scope::BeforeTask && ended.outcome.is_passed() && ended.written.is_ok() {
+            return self.pass_repetition(job, ended);
+        }
         self.cases.push(self.case(job, &ended, took));
 
         let gaps = &ended.outcome.gaps;
         if !gaps.is_empty() {
             self.gaps.push(gaps.clone());
         }
+        let mut new = gaps.clone();
+        new.retain(|gap| self.scope != Scope::Task || !self.so_far.printed_gaps.contains(gap));
         // A new gap that only this run has shown needs the full summary, also for a quiet pass.
-        let has_new_gap = gaps.iter().any(|gap| gap.is_of_run() && !self.so_far.printed_gaps.contains(gap));
+        let has_new_gap = new.iter().any(Gap::is_of_run);
         self.so_far.printed_gaps.extend(gaps.clone());
         if self.is_quiet() && ended.outcome.is_passed() && ended.written.is_ok() && !has_new_gap {
             // Only the first test that has notes prints them.
@@ -243,7 +263,7 @@ impl<'a> Runner<'a> {
         if self.is_quiet() && seed != job.plan.settings.seed {
             self.show(&self.heading(job, seed, 1))?;
         }
-        self.conclude(job, ended)
+        self.conclude(job, ended, &new)
     }
 
     /// Completes the outcome of a test, and writes its report.
@@ -284,7 +304,7 @@ impl<'a> Runner<'a> {
         outcome.subject = Some(job.program.record());
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
-        outcome.is_repetition = self.args.last;
+        outcome.is_repetition = self.args.last && self.scope != Scope::Task;
         outcome.is_shortened |= plan.origin.extent == Extent::Shortened;
         if outcome.verdict == Status::Valid
             && let Some(exercise) = &job.task
@@ -311,8 +331,9 @@ impl<'a> Runner<'a> {
                 outcome.lines.hide_choices_of_plan(&results);
             }
         } else {
-            // Only a pass has gaps. The report stores `gap_of_last` for a later pass of `test --last`.
+            // Only a pass has gaps. The report stores what a later pass of `--last` needs.
             outcome.gaps = Gaps::default();
+            outcome.task_tests.clone_from(&job.task_tests);
             outcome.gap_of_last.clone_from(&job.gap_of_last);
         }
 
@@ -355,8 +376,35 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Prints a test, and returns its exit status.
-    fn conclude(&self, job: &Job<'_>, ended: Ended) -> io::Result<u8> {
+    /// Prints a repetition that has passed before its task, or keeps it for `--json`.
+    fn pass_repetition(&mut self, job: &Job<'_>, Ended { mut outcome, folder, .. }: Ended) -> io::Result<u8> {
+        if self.args.json {
+            outcome.report = Some(page(&folder));
+            outcome.gaps = Gaps::default();
+            self.repetition = Some(outcome);
+        } else if self.screen().is_none() {
+            print_styled(&self.summary(job, &outcome, Some(&folder), &[]))?;
+        }
+        check_signal().map(|()| 0)
+    }
+
+    /// Prints the only line of `--last --json` after the tests of a task, unless a failure has taken its place.
+    pub(super) fn print_repetition(&mut self) -> io::Result<()> {
+        self.repetition.take().map_or(Ok(()), |outcome| print(format!("{}\n", outcome.json()).as_bytes()))
+    }
+
+    fn print_json(&mut self, outcome: &mut Outcome, folder: &Path) -> io::Result<()> {
+        if let Some(repetition) = self.repetition.as_mut().filter(|_| outcome.is_passed()) {
+            repetition.gaps.extend(outcome.gaps.clone());
+            return Ok(());
+        }
+        outcome.is_repetition |= self.repetition.take().is_some();
+        outcome.report = Some(page(folder));
+        print(format!("{}\n", outcome.json()).as_bytes())
+    }
+
+    /// Prints a test with the gaps that are `new`, and returns its exit status.
+    fn conclude(&mut self, job: &Job<'_>, ended: Ended, new: &Gaps) -> io::Result<u8> {
         let Ended { mut outcome, folder, written, has_crashed } = ended;
         let is_complete = outcome.verdict != Status::Incomplete;
         // A signal that arrives after the verdict is not in the report. It becomes the command's error after
@@ -364,15 +412,14 @@ impl<'a> Runner<'a> {
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
 
         if self.args.json {
-            outcome.report = Some(folder.join("index.html").to_string_lossy().into_owned());
-            print(format!("{}\n", outcome.json()).as_bytes())?;
-            for gap in outcome.gaps.iter().filter(|gap| gap.is_of_run()) {
+            self.print_json(&mut outcome, &folder)?;
+            for gap in new.iter().filter(|gap| gap.is_of_run()) {
                 print_note(&gap.line());
             }
         } else {
             let has_last_line =
                 is_complete && written.is_ok() && (late_signal.is_ok() || !outcome.is_passed());
-            let last_lines = if has_last_line { self.last_lines(job, &outcome) } else { Vec::new() };
+            let last_lines = if has_last_line { self.last_lines(job, &outcome, new) } else { Vec::new() };
             let report = if written.is_ok() { Some(folder.as_path()) } else { None };
             print_styled(&self.summary(job, &outcome, report, &last_lines))?;
         }
@@ -382,6 +429,7 @@ impl<'a> Runner<'a> {
         }
         late_signal?;
         if self.args.last
+            && self.scope == Scope::Single
             && outcome.is_passed()
             && let Some(earlier) = job.earlier()
         {
@@ -396,9 +444,9 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the gaps of a test, and Maelstrom's last line, which scripts read.
-    fn last_lines(&self, job: &Job<'_>, outcome: &Outcome) -> Vec<String> {
-        // With `--task`, the gaps of all tests follow the last one.
-        let gaps = outcome.gaps.iter().filter(|gap| gap.is_of_run() || self.args.task.is_empty());
+    fn last_lines(&self, job: &Job<'_>, outcome: &Outcome, new: &Gaps) -> Vec<String> {
+        // In a task, the gaps of all tests follow the last one.
+        let gaps = new.iter().filter(|gap| gap.is_of_run() || self.scope != Scope::Task);
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
         // Scripts read Maelstrom's last line as a success, so a gap of `Place::LastLine` replaces it even in
         // a pipe. With `--strict` or on a terminal, every gap does.
@@ -454,8 +502,8 @@ impl<'a> Runner<'a> {
             } else {
                 text.append(&Text::from_verdict(&before, Verdict::Invalid, "FAILED", &after));
             }
-            // Only a test with `--task` prints the hint.
-            if !self.args.task.is_empty()
+            // Only a whole task prints the hint.
+            if self.scope == Scope::Task
                 && let Some(hint) = exercise.task.hint_for(outcome)
             {
                 text.push(format!("hint: {hint}"));
@@ -468,7 +516,7 @@ impl<'a> Runner<'a> {
     fn is_last_failure(&self, outcome: &Outcome, folder: &Path) -> bool {
         self.screen().is_some()
             && !outcome.is_passed()
-            && !self.goes_on_after_failure
+            && self.scope != Scope::Folder
             && last::repeats(folder, self.store, self.line)
     }
 
@@ -530,4 +578,8 @@ impl<'a> Runner<'a> {
         }
         self.show(&Text::from_line(line))
     }
+}
+
+fn page(folder: &Path) -> String {
+    folder.join("index.html").to_string_lossy().into_owned()
 }

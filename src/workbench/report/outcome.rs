@@ -95,7 +95,10 @@ pub(crate) struct Outcome {
     /// The reasons why a passed test shows little.
     #[serde(skip_serializing_if = "Gaps::is_empty")]
     pub(crate) gaps: Gaps,
-    /// The gap of `--last` after this failure, if its task has other tests that only `grade` can run.
+    /// The tests of the task, if this failure is one of several, and its suite is not that of `test --task`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) task_tests: Option<TaskTests>,
+    /// The gap of a repetition without these tests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) gap_of_last: Option<Gap>,
     /// For a grade, which adds up the tests of a task.
@@ -112,6 +115,15 @@ pub(crate) struct Outcome {
     /// The fields that only scripts and the limits of tasks read.
     #[serde(flatten, skip_deserializing)]
     figures: Map<String, Value>,
+}
+
+/// What a test needs apart from its own flags to run its whole task.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct TaskTests {
+    /// The value of `--rules`.
+    pub(crate) rules: String,
+    pub(crate) first_seed: u64,
+    pub(crate) count: u64,
 }
 
 /// The verdict of a test, if it has one.

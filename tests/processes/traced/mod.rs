@@ -12,6 +12,7 @@ mod handling;
 mod host_options;
 mod identity;
 mod launch;
+mod learner;
 mod leftovers;
 mod library_node;
 mod logs;

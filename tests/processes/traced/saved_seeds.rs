@@ -13,8 +13,8 @@ use crate::support::{folder, kill, messenger, python, run_in};
 const NODE: &str = "
 import json, os, sys
 is_wrong = os.urandom(64)[int(sys.argv[2])] < int(sys.argv[1])
-if 'once' in sys.argv:
-    is_wrong = not os.path.exists('has-run')
+if 'once' in sys.argv or 'later' in sys.argv:
+    is_wrong = os.path.exists('has-run') == ('later' in sys.argv)
     open('has-run', 'w')
 for line in sys.stdin:
     message = json.loads(line)
@@ -138,7 +138,7 @@ fn fewer_seeds_than_a_plan_needs_are_a_gap_that_names_a_command() {
 fn one_test_of_a_task_is_a_gap_that_names_the_task() {
     let Some(root) = with_node("task") else { return };
     run_in(&root, &format!("test --task 1 {BIN} 256 0"), 1);
-    for command in ["test", "explore"] {
+    for command in ["test --test-count 1", "explore"] {
         let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);
         assert!(output.contains("only 1 of 3 seeds ran"), "{output}");
         assert!(command_of_gap(&output).contains("--task 1"), "{output}");
@@ -154,11 +154,37 @@ fn one_test_of_another_suite_is_a_gap_that_names_its_grade() {
     run_in(&root, &format!("grade suite.toml --seed 2 --seeds 1 {BIN} 256 0"), 1);
     // A repetition that fails leaves the grade's test as the last failure.
     run_in(&root, &format!("test --last {BIN} 256 0"), 1);
-    for command in ["test", "explore"] {
+    for command in ["test --test-count 1", "explore"] {
         let output = run_in(&root, &format!("{command} --last --strict {BIN} 0 0"), 2);
         assert!(output.contains("not verified: only 1 of 5 seeds ran"), "{output}");
         assert!(command_of_gap(&output).starts_with("grade suite.toml --task a "), "{output}");
         assert!(!command_of_gap(&output).contains("--seed"), "{output}");
+    }
+}
+
+#[test]
+fn the_last_failure_goes_on_with_its_task_in_one_line_of_json() {
+    let Some(root) = with_node("whole") else { return };
+    let suite = "about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\nseeds = 5\ntest = '-w echo --node-count 1 --time-limit 1'";
+    fs::write(root.join("suite.toml"), suite).unwrap();
+    for (first, end) in [
+        ("test --task 1", "task 1-echo: passed 3 tests\n"),
+        ("grade --task 1", "task 1-echo: passed 3 tests\n"),
+        ("grade suite.toml", "task a: passed 5 tests\n"),
+    ] {
+        run_in(&root, &format!("{first} {BIN} 256 0"), 1);
+        let output = run_in(&root, &format!("test --last --strict {BIN} 0 0"), 0);
+        assert!(output.contains(end) && !output.contains("not verified"), "{output}");
+
+        // With `later`, only the repeated test passes.
+        for (mistake, status) in [("never", 0), ("later", 1)] {
+            let _ = fs::remove_file(root.join("has-run"));
+            let output = run_in(&root, &format!("test --last --strict --json {BIN} 0 0 {mistake}"), status);
+            let lines: String = output.lines().filter(|line| line.starts_with('{')).collect();
+            let json: Value = serde_json::from_str(&lines).unwrap();
+            assert_eq!([&json["passed"], &json["is_repetition"]], [status == 0, true]);
+        }
+        assert!(run_in(&root, &format!("test --last {BIN} 0 0"), 0).contains(end));
     }
 }
 

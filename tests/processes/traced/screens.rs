@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use rustix::termios::{Winsize, tcsetwinsize};
 
@@ -26,12 +26,21 @@ fn with_node() -> Option<PathBuf> {
 
 /// Runs a command whose stdout is a terminal. Returns its exit status and its output.
 fn in_terminal(folder: &Path, words: &str, columns: usize, variables: &[(&str, &str)]) -> (i32, String) {
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
+    command.arg0("messenger").current_dir(folder);
+    run_in_terminal(command, columns, variables)
+}
+
+pub(super) fn run_in_terminal(
+    mut command: Command,
+    columns: usize,
+    variables: &[(&str, &str)],
+) -> (i32, String) {
     let (mut controller, terminal) = open_terminal();
     let [ws_col, ws_row] = [columns, ROWS].map(|size| u16::try_from(size).unwrap());
     tcsetwinsize(&terminal, Winsize { ws_row, ws_col, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
 
-    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
-    command.arg0("messenger").current_dir(folder).stdin(Stdio::null()).stdout(terminal).stderr(Stdio::null());
+    command.stdin(Stdio::null()).stdout(terminal).stderr(Stdio::null());
     command.env_remove("NO_COLOR").env_remove("CLICOLOR").env_remove("CLICOLOR_FORCE").env("TERM", "xterm");
     let mut child = command.envs(variables.iter().copied()).spawn().unwrap();
     let _watchdog = watch(&child);

@@ -13,6 +13,7 @@ use crate::cli::print::terminal::invalid;
 
 const MEBIBYTES_MAX: usize = 1;
 
+#[derive(Clone)]
 pub(super) struct Entry {
     /// The key with hyphens, as in a flag.
     pub(super) key: String,
@@ -22,6 +23,7 @@ pub(super) struct Entry {
 }
 
 /// A value. Numbers are texts, as on the command line.
+#[derive(Clone)]
 pub(super) enum Value {
     Switch(bool),
     Text(String),
@@ -32,6 +34,10 @@ impl Entry {
     /// Returns an error that names the file, the line and the key.
     pub(super) fn error(&self, problem: impl Display) -> io::Error {
         error_in(&self.file, self.line, format_args!("{}: {problem}", self.key))
+    }
+
+    pub(super) fn with_value(self, value: Value) -> Self {
+        Self { value, ..self }
     }
 
     pub(super) fn words(&self) -> &[String] {
@@ -48,6 +54,10 @@ impl Entry {
             _ => Err(self.error("expected one string that is not empty")),
         }
     }
+}
+
+pub(super) fn find<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
+    entries.iter().find(|entry| entry.key == key)
 }
 
 /// Returns the entries in the order of their lines. A key that is not in `known` is an error.

@@ -5,6 +5,7 @@
 mod build;
 mod file;
 pub(super) mod keys;
+mod last_task;
 mod place;
 
 use std::ffi::OsString;
@@ -15,7 +16,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
 use self::build::Build;
-use self::file::{Entry, Value};
+use self::file::{Entry, Value, find};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
@@ -43,9 +44,21 @@ pub(super) struct Project {
     pub(super) selects_nodes: bool,
     /// The key `sim = true`, if it applies to the program of the file.
     sim: Option<Entry>,
+    /// The parser of this program and all entries of the file, for the commands that this one prints.
+    all_keys: Option<(Command, Vec<Entry>)>,
 }
 
 impl Project {
+    /// Returns the flags that a command in the project's folder has, with those of the file.
+    pub(super) fn complete(&self, subcommand: &str, typed: &Flags) -> Option<Flags> {
+        let (program, entries) = self.all_keys.as_ref()?;
+        let mut command = program.find_subcommand(subcommand)?.clone();
+        command.build();
+        let mut given = Given::parse(&command, &[vec![subcommand.into()], typed.words()].concat())?;
+        let (words, _) = add_keys(&mut given, entries.clone(), None).ok()?;
+        Some(Flags::of(&command, &command.clone().try_get_matches_from(words).ok()?))
+    }
+
     /// Checks that this system can run the program with the settings of the file, and builds it.
     pub(super) fn prepare(&self, flags: &Flags) -> io::Result<()> {
         // A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
@@ -98,13 +111,19 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         place::enter(folder, &command, &mut given.flags)?;
     }
 
-    let entries = read()?;
+    let mut entries = read()?;
+    let all_keys = Some((program.clone(), entries.clone()));
+    let followed = last_task::follow(&mut entries, &given)?;
     let skips_build = skips_build(&entries, here, &given.flags);
     let mut warnings = Vec::from_iter(ignored_workload(&entries, &given));
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
     let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
         let flags = Flags::of(&command, &matches);
+        match followed {
+            Some(line) if flags.has("--json") => print_note(&line),
+            line => print_styled(&line.into_iter().collect())?,
+        }
         // On a terminal, the heading of a test names the file.
         let has_heading = matches!(command.get_name(), "test" | "explore")
             && Screen::of_stdout(flags.has("--verbose") || flags.has("--json")).is_some();
@@ -119,7 +138,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         && given.flags.only(&["--store", POSITIONAL, NODE_ARGS]).is_empty()
         && given.flags.workload_program().is_none();
     let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, sim }))
+    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, sim, all_keys }))
 }
 
 /// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.
@@ -227,10 +246,6 @@ fn add_keys(
         words.extend(args.iter().map(OsString::from));
     }
     Ok((words, entries))
-}
-
-fn find<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
-    entries.iter().find(|entry| entry.key == key)
 }
 
 /// Whether an entry is the key `sim` with this value.

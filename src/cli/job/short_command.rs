@@ -1,0 +1,49 @@
+//! Leaves out the flags of a printed command that the project file adds again.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+
+use super::flags::{Flags, POSITIONAL};
+use super::options::NO_PROJECT;
+use super::project::Project;
+use super::roles::Role;
+
+/// These flags say which test a command runs, so they stay.
+const NAMES_OF_TEST: [&str; 4] = ["--task", "-w", "--seed", POSITIONAL];
+
+/// Returns the fewest flags that run the same tests in the project, if its file has their program.
+pub(super) fn in_project(project: &Project, subcommand: &str, flags: &Flags) -> Option<Flags> {
+    let runs_same = |short: &Flags| {
+        project.complete(subcommand, short).is_some_and(|all| deciding(&all) == deciding(flags))
+    };
+    let is_real_time = !flags.has("--sim");
+    let mut short = flags.without(&["--bin", NO_PROJECT]).with_switch("--no-sim", is_real_time);
+    if !runs_same(&short) {
+        return None;
+    }
+
+    for flag in short.without(&NAMES_OF_TEST).iter().filter(|flag| !is_of_output(&flag.name)) {
+        let shorter = short.without(&[&flag.name]);
+        if runs_same(&shorter) {
+            short = shorter;
+        }
+    }
+    Some(short)
+}
+
+/// Returns the names and values that decide the tests, their nodes and their store, sorted by name.
+fn deciding(flags: &Flags) -> Vec<(&str, &[u8])> {
+    let flags = flags.iter().filter(|flag| !is_of_output(&flag.name) && flag.name != "--no-sim");
+    let mut pairs: Vec<_> = flags
+        .map(|flag| {
+            let value = flag.value.as_deref().map(OsStr::as_bytes).unwrap_or_default();
+            (&*flag.name, value.strip_prefix(b"./").filter(|_| flag.name == "--bin").unwrap_or(value))
+        })
+        .collect();
+    pairs.sort_by_key(|&(name, _)| name);
+    pairs
+}
+
+fn is_of_output(name: &str) -> bool {
+    Role::OneShard.names().contains(&name) && !matches!(name, "--store" | "--seeds")
+}
