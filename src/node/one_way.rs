@@ -41,6 +41,7 @@ impl OneWayMessages {
             _ => (String::new(), ", or the response with `message_with`"),
         };
         let further = if self.logged.len() == KINDS_MAX { "any type" } else { "this type" };
+        // `verdict/logged.rs` recognises this text.
         log::info!(
             "dropped {kind:?} from {:?}{details}, a response to a one-way message; to receive it, send the request with \
              `call_with` or `quorum_with`{other_remedy}; further responses of {further} are not logged",

@@ -75,6 +75,7 @@ impl<H, C> Shared<H, C> {
     #[inline(always)]
     pub(super) fn push_with(&self, command: impl FnOnce() -> Command<C>) {
         let mut commands = self.commands.borrow_mut();
+        // The loop proves to the compiler that `push_back` does not grow the queue.
         while commands.len() == commands.capacity() {
             commands.reserve(1);
         }

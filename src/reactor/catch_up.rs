@@ -1,12 +1,15 @@
 //! Decides how long late timers wait for unread input, which can have the responses that cancel them.
 //!
-//! After a pause of the process, they wait for all input that has arrived meanwhile. A busy node always has unread input, so
-//! any further wait is limited to half of the timers' delay.
+//! A busy node always has unread input, so they usually wait only for half of their delay. After a pause, they also wait for
+//! the input that has arrived meanwhile, for at most twice the length of the pause.
 
 use crate::time::{Duration, Instant};
 
-/// A timer with a longer delay is late, and a poll that returns this much too late was paused.
+/// A timer with a longer delay is late.
 const LATE: Duration = Duration::from_millis(50);
+
+/// A longer time between the starts of two turns is a pause: the process was stopped, or a handler or stdout has blocked it.
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// The state of a node that has timers and a backlog of input.
 pub(super) struct CatchUp {
@@ -15,12 +18,18 @@ pub(super) struct CatchUp {
     wait: Option<Wait>,
 }
 
-/// Timers wait until both ends are reached.
-#[derive(Clone, Copy)]
 struct Wait {
-    time: Instant,
-    /// A number of bytes since the start of stdin.
-    input: u64,
+    /// Until this time, timers wait for any input.
+    until: Instant,
+    after_pause: Option<WaitingInput>,
+}
+
+/// The input that has arrived until the end of a pause.
+#[derive(Clone, Copy)]
+struct WaitingInput {
+    /// Bytes since the start of stdin.
+    end: u64,
+    deadline: Instant,
 }
 
 /// A turn that has left input for later turns.
@@ -28,9 +37,9 @@ struct Wait {
 pub(super) struct Turn {
     /// The earliest deadline at its start.
     pub(super) due: Instant,
-    /// The end of the turn before it.
-    pub(super) idle_since: Instant,
     pub(super) start: Instant,
+    /// The time since the start of the last turn that could handle input.
+    pub(super) gap: Duration,
     /// Bytes that were read from stdin, without the complete lines that are still in the buffer.
     pub(super) input_handled: u64,
 }
@@ -42,18 +51,23 @@ impl CatchUp {
 
     /// Whether timers wait for a later turn. `input_arrived` returns the bytes that were written to stdin so far.
     pub(super) fn postpones_timers(&mut self, turn: Turn, input_arrived: impl FnOnce() -> u64) -> bool {
-        let Turn { due, idle_since, start, input_handled } = turn;
-        let due = due.max(self.timers_ran);
-        if due + LATE < start {
-            let wait = self.wait.get_or_insert_with(|| {
-                let was_paused = idle_since + LATE < start;
-                Wait { time: start + (start - due) / 2, input: if was_paused { input_arrived() } else { 0 } }
-            });
-            if start < wait.time || input_handled < wait.input {
+        let Turn { due, start, gap, input_handled } = turn;
+        let delay = start - due.max(self.timers_ran);
+        if delay > LATE {
+            self.wait.get_or_insert(Wait { until: start + (delay / 2).min(PAUSE), after_pause: None });
+        }
+
+        if let Some(Wait { until, after_pause }) = &mut self.wait {
+            if gap > PAUSE {
+                after_pause
+                    .get_or_insert_with(|| WaitingInput { end: input_arrived(), deadline: start + gap * 2 });
+            }
+            if start < *until
+                || after_pause.is_some_and(|input| input_handled < input.end && start < input.deadline)
+            {
                 return true;
             }
         }
-
         *self = Self { timers_ran: start, wait: None };
         false
     }
@@ -69,37 +83,37 @@ impl CatchUp {
 mod tests {
     use super::*;
 
-    /// Returns the numbers of the first 12 turns in which timers run. A timer is always due, and 5 turns of input always wait.
-    fn turns_with_timers(pause_millis: u64, turn_millis: u64) -> Vec<u64> {
-        let mut catch_up = CatchUp::new();
-        let runs_timers = |&number: &u64| {
-            let start = Instant::START + Duration::from_millis(pause_millis + number * turn_millis);
-            let idle_since = if number == 0 { Instant::START } else { start };
-            let turn = Turn { due: Instant::START, idle_since, start, input_handled: number };
-            !catch_up.postpones_timers(turn, || number + 5)
+    /// Returns the numbers of the first 12 turns in which timers run. The gaps are milliseconds, and the last one repeats.
+    ///
+    /// Five turns of input always wait. So does a command, which makes the start of the last turn the deadline.
+    fn turns_with_timers(gaps: &[u64]) -> Vec<usize> {
+        let (mut catch_up, mut start) = (CatchUp::new(), Instant::START);
+        let runs_timers = |&number: &usize| {
+            let (due, gap) = (start, Duration::from_millis(gaps[number.min(gaps.len() - 1)]));
+            start = due + gap;
+            let input_handled = number as u64;
+            !catch_up.postpones_timers(Turn { due, start, gap, input_handled }, || input_handled + 5)
         };
         (0..12).filter(runs_timers).collect()
     }
 
     #[test]
-    fn timers_that_are_not_late_run_in_each_turn() {
-        assert_eq!(turns_with_timers(50, 50).len(), 12);
-    }
-
-    #[test]
-    fn with_slow_turns_timers_run_in_each_second_one() {
-        for turn_millis in [51, 5000] {
-            assert_eq!(turns_with_timers(0, turn_millis), [0, 2, 4, 6, 8, 10]);
-        }
+    fn slow_turns_delay_timers_by_few_turns() {
+        assert_eq!(turns_with_timers(&[50]).len(), 12);
+        assert_eq!(turns_with_timers(&[51]), [1, 3, 5, 7, 9, 11]);
+        assert_eq!(turns_with_timers(&[500]), [1, 3, 5, 7, 9, 11]);
+        assert_eq!(turns_with_timers(&[501]), [2, 5, 8, 11]);
     }
 
     #[test]
     fn after_a_pause_timers_wait_for_the_input_that_has_arrived() {
-        assert_eq!(turns_with_timers(51, 5000), [5, 7, 9, 11]);
+        assert_eq!(turns_with_timers(&[1000, 200]), [5, 7, 9, 11]);
+        assert_eq!(turns_with_timers(&[200, 1000, 200]), [6, 8, 10]);
     }
 
     #[test]
-    fn input_that_did_not_fit_into_the_pipe_gets_half_of_the_delay() {
-        assert_eq!(turns_with_timers(180, 10), [9, 10, 11]);
+    fn later_input_gets_half_of_the_delay_up_to_a_limit() {
+        assert_eq!(turns_with_timers(&[180, 10]), [9, 10, 11]);
+        assert_eq!(turns_with_timers(&[60_000, 50]), [10, 11]);
     }
 }

@@ -55,6 +55,7 @@ impl Reactor {
             let waited = now - self.now;
             let lines_before = node.counters().lines;
             self.arrived = now;
+            self.last_turn = now;
             node.set_arrival(now);
             self.has_lines = !node.handle_lines(now, &mut self.lines, &mut self.out);
             self.is_output_full = self.has_lines;

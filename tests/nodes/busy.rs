@@ -6,6 +6,7 @@ use messenger::{Context, Duration, Handler, Request, Result};
 
 struct Busy {
     padding: String,
+    time_per_request: Duration,
 }
 
 impl Busy {
@@ -23,8 +24,10 @@ impl Busy {
 impl Handler for Busy {
     fn on_request(&mut self, request: &Request, cx: &mut Context<Self>) -> Result {
         if request.kind() != "start" {
+            std::thread::sleep(self.time_per_request.into());
             return cx.reply(request, "response").field("padding", &self.padding).send();
         }
+        self.time_per_request = Duration::from_micros(request.field("micros")?);
         for _ in 0..request.field::<u64>("count")? {
             cx.after(Duration::ZERO, Self::on_timer);
             cx.remote().run(Self::on_command).unwrap();
@@ -34,5 +37,5 @@ impl Handler for Busy {
 }
 
 fn main() -> std::io::Result<()> {
-    messenger::run(Busy { padding: "x".repeat(4096) })
+    messenger::run(Busy { padding: "x".repeat(4096), time_per_request: Duration::ZERO })
 }

@@ -30,11 +30,11 @@ impl Results {
     pub(crate) fn lines(&self, main: Option<&MainFinding<'_>>) -> Lines {
         let mut writer = Writer { results: self, main, lines: Lines::default() };
         writer.complete_test();
-        writer.lines.add(Kind::Note, &self.logged.dropped);
         // These reasons have no sentence of their own: the first one about the test is their finding.
         if main.is_some() && writer.lines.first(Kind::Finding).is_none() {
             writer.lines.make_first_main();
         }
+        writer.lines.add(Kind::Note, &self.logged.dropped);
         writer.lines
     }
 

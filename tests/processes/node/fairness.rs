@@ -11,10 +11,12 @@ const REQUESTS: usize = 768;
 const MESSAGES_PER_TURN: usize = 64;
 
 /// Starts a node with this number of endless timers and commands, and sends it all requests at once.
-fn busy_node(chains: usize) -> Node {
+/// Each request takes these microseconds.
+fn busy_node(chains: usize, micros: u64) -> Node {
     let mut node = Node::spawn(&mut example("busy"));
     assert_eq!(node.request(INIT), INIT_OK);
-    let start = format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"start","count":{chains}}}}}"#);
+    let start =
+        format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"start","count":{chains},"micros":{micros}}}}}"#);
     node.send(&(start + &format!("\n{}", echo(1, "0")).repeat(REQUESTS)));
     node
 }
@@ -33,10 +35,11 @@ fn count_messages(node: &mut Node) -> BTreeMap<&'static str, usize> {
 
 #[test]
 fn requests_timers_and_commands_share_the_output() {
-    for (chains, per_turn) in [(1, 1), (500, MESSAGES_PER_TURN)] {
-        // A busy machine can pause the node, which then rightly handles all waiting requests first.
-        let mut runs = (0..5).map(|_| count_messages(&mut busy_node(chains)));
-        let is_fair = runs.any(|counts| counts["timer"].min(counts["command"]) >= 4 * per_turn);
+    for (chains, micros, per_turn) in [(1, 0, 1), (1, 1000, 1), (500, 0, MESSAGES_PER_TURN)] {
+        // If a busy machine pauses the node, it rightly handles the waiting requests first.
+        let is_fair = (0..3)
+            .map(|_| count_messages(&mut busy_node(chains, micros)))
+            .any(|counts| counts["timer"].min(counts["command"]) >= 4 * per_turn);
         assert!(is_fair, "{chains} timers and commands starve");
     }
 }
@@ -44,7 +47,7 @@ fn requests_timers_and_commands_share_the_output() {
 #[test]
 #[cfg(target_os = "linux")]
 fn with_a_full_stdout_timers_and_commands_wait() {
-    let mut node = busy_node(500);
+    let mut node = busy_node(500, 0);
     super::reactor::wait_until_it_stops_reading(&node);
     assert!(node.memory("VmHWM") < 32 << 20, "{} bytes", node.memory("VmHWM"));
     assert_eq!(count_messages(&mut node)["response"], REQUESTS);

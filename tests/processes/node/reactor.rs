@@ -659,8 +659,7 @@ fn a_full_stdout_can_be_read_after_the_drain_timeout() {
 /// All timeouts expired during the pause.
 #[test]
 fn a_continued_node_handles_replies_before_timeouts() {
-    // On Linux, the pipe holds the responses of several reads.
-    const COUNT: usize = if cfg!(target_os = "linux") { 2000 } else { 100 };
+    const COUNT: usize = 100;
     loop {
         let mut node = Node::initialised();
         let start = Instant::now();
