@@ -382,9 +382,9 @@ fn a_timer_is_shared_until_its_release_or_a_later_timer_with_its_deadline() {
         let mut wheel = Wheel::new();
         let key = wheel.hold_shared(deadline, ());
         wheel.hold(other, ());
-        assert_eq!(wheel.shared(deadline), Some((key, &mut ())));
+        assert_eq!(wheel.join_shared(deadline), Some((key, &mut ())));
         wheel.hold(other, ());
         end(&mut wheel, deadline);
-        assert_eq!(wheel.shared(deadline), None);
+        assert_eq!(wheel.join_shared(deadline), None);
     }
 }

@@ -11,7 +11,7 @@ const REQUESTS: usize = 768;
 const MESSAGES_PER_TURN: usize = 64;
 
 /// Starts a node with this number of endless timers and commands, and sends it all requests at once.
-/// Each request takes these microseconds.
+/// `micros` is the time per request.
 fn busy_node(chains: usize, micros: u64) -> Node {
     let mut node = Node::spawn(&mut example("busy"));
     assert_eq!(node.request(INIT), INIT_OK);

@@ -659,7 +659,8 @@ fn a_full_stdout_can_be_read_after_the_drain_timeout() {
 /// All timeouts expired during the pause.
 #[test]
 fn a_continued_node_handles_replies_before_timeouts() {
-    const COUNT: usize = 100;
+    // The responses need several reads. Only on Linux does the node enlarge its pipe for them.
+    const COUNT: usize = if cfg!(target_os = "linux") { 2_000 } else { 100 };
     loop {
         let mut node = Node::initialised();
         let start = Instant::now();
