@@ -239,9 +239,11 @@ impl Attempt<'_> {
             && let Some(gap) =
                 Gap::of_seeds(1, test.whole.count, || self.grader.line.command("grade", &all_seeds))
         {
-            flags = flags
-                .with("--gap-of-last", gap.to_string())
-                .with("--task-tests", serde_json::to_string(&test.whole)?);
+            flags = flags.with("--gap-of-last", gap.to_string());
+            // Only a grade runs conversations, so `--last` cannot finish their task.
+            if graded.task.conversations.is_empty() {
+                flags = flags.with("--task-tests", serde_json::to_string(&test.whole)?);
+            }
         }
         graded.test = None;
 

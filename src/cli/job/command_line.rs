@@ -167,26 +167,36 @@ impl<'a> CommandLine<'a> {
 
     /// Returns a shell command that has the effect of these flags and no others. It builds the program first.
     pub(in crate::cli) fn command(&self, subcommand: &str, flags: &Flags) -> String {
-        self.command_of(&self.own.command(), subcommand, flags)
+        let program = self.own.command();
+        self.short_command(&program, subcommand, flags)
+            .unwrap_or_else(|| self.long_command(&program, subcommand, flags))
     }
 
-    /// Like [`command`](Self::command), with the path by which the user has called this program.
-    pub(in crate::cli) fn typed_command(&self, subcommand: &str, flags: &Flags) -> String {
+    /// Returns the command of a test for its report, and its short form if the project allows one.
+    ///
+    /// The first one still runs that test after an edit of the project file. Both have the path by which the user has
+    /// called this program.
+    pub(in crate::cli) fn typed_commands(&self, flags: &Flags) -> (String, Option<String>) {
         // A relative path would begin in another folder.
         let is_moved = self.project.folder.is_some() && Path::new(&program_path()).components().count() > 1;
         let path = env::current_exe().ok().filter(|_| is_moved).map_or_else(program_path, OsString::from);
-        self.command_of(&quoted(&path), subcommand, flags)
+        let program = quoted(&path);
+        (self.long_command(&program, "test", flags), self.short_command(&program, "test", flags))
     }
 
-    fn command_of(&self, program: &str, subcommand: &str, flags: &Flags) -> String {
-        let mut steps = Vec::from_iter(self.project.folder.as_deref().map(change_folder));
-        if let Some(short) = short_command::in_project(&self.project, subcommand, flags) {
-            steps.push(format!("{program} {subcommand} {short}"));
-        } else {
-            steps.extend(self.project.build.as_ref().map(ToString::to_string));
-            steps.push(self.command_in(Path::new(""), program, subcommand, flags));
-        }
-        steps.join(" && ")
+    fn short_command(&self, program: &str, subcommand: &str, flags: &Flags) -> Option<String> {
+        let short = short_command::in_project(&self.project, subcommand, flags)?;
+        Some(self.in_project_folder([format!("{program} {subcommand} {short}")]))
+    }
+
+    fn long_command(&self, program: &str, subcommand: &str, flags: &Flags) -> String {
+        let build = self.project.build.as_ref().map(ToString::to_string);
+        self.in_project_folder(build.into_iter().chain([self.command_in(Path::new(""), program, subcommand, flags)]))
+    }
+
+    fn in_project_folder(&self, steps: impl IntoIterator<Item = String>) -> String {
+        let change = self.project.folder.as_deref().map(change_folder);
+        change.into_iter().chain(steps).collect::<Vec<_>>().join(" && ")
     }
 
     /// Returns a shell command that runs in the folder of a submission.

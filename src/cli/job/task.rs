@@ -132,11 +132,11 @@ pub(in crate::cli) fn test_count(task: &Task, is_virtual: bool) -> u64 {
 }
 
 /// Whether flags replace the seeds of a task or a plan.
-pub(super) fn selects_seeds(flags: &Flags) -> bool {
+pub(in crate::cli) fn selects_seeds(flags: &Flags) -> bool {
     !flags.only(&SEED_FLAGS).is_empty()
 }
 
-/// Returns the flags of all tests of a task, from those of one test. Another suite has to describe the `others`.
+/// Returns the flags of all tests of a task, from those of one test. A task of another suite needs `others`.
 pub(super) fn all_tests(one: &Flags, others: Option<&TaskTests>) -> Option<Flags> {
     if one.has("--task") {
         return Some(one.without(&["--seed", "--plan"]));

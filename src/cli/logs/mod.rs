@@ -132,12 +132,19 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the report of the last failure, or that of its repetition with an edited node.
 fn last_failure(store: &Path) -> io::Result<PathBuf> {
+    if let Ok(latest) = report_folder(store)
+        && Outcome::read(&latest).is_ok_and(|outcome| outcome.is_repetition && !outcome.is_passed())
+    {
+        return Ok(latest);
+    }
     match Failure::newest(store, Err)? {
         Some(Failure::Test(report)) => Ok(report),
-        Some(Failure::Task(task)) => {
-            Err(invalid(format!("--last: task {} has failed without a failed test", task.name)))
-        }
+        Some(Failure::Task(task)) => Err(invalid(format!(
+            "--last: the failure of task {} has no events; omit --last for the latest test",
+            task.name
+        ))),
         None => Err(invalid(format!(
             "--last: {} has no failed test; omit --last for the latest test",
             store.display()

@@ -9,8 +9,8 @@ use crate::cli::print::terminal::{invalid, print};
 use crate::cli::store::replace_file;
 use crate::workbench::text::format::with_path;
 
-/// The line of a new project that the workload replaces.
-const FIRST_TASK: &str = "\ntask = \"1\"\n";
+/// The line of a new project that the workload replaces, and that line in projects of earlier versions.
+const DEFAULT_TASKS: [&str; 2] = ["\ntask = \"last\"\n", "\ntask = \"1\"\n"];
 
 /// Writes the program, and prints the next commands. Without a language, the files of the folder select one.
 pub(super) fn add(folder: &Path, lang: Option<Language>) -> io::Result<()> {
@@ -47,7 +47,8 @@ pub(super) fn add(folder: &Path, lang: Option<Language>) -> io::Result<()> {
 
 /// Returns a project file with the key `workload`, unless the user has chosen a task or a workload in it.
 fn with_key(text: &str, program: &str) -> Option<String> {
-    let text = text.replacen(FIRST_TASK, &FIRST_TASK.replace("task", "# task"), 1);
+    let comment_out = |text: String, line: &str| text.replacen(line, &line.replace("task", "# task"), 1);
+    let text = DEFAULT_TASKS.into_iter().fold(text.to_owned(), comment_out);
     let keys: toml::Table = text.parse().ok()?;
     let is_free = !keys.contains_key("task") && !keys.contains_key("workload");
     is_free.then(|| format!("{text}\n# The program that generates the requests of a test, and judges the responses.\nworkload = \"{program}\"\n"))

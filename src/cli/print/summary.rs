@@ -93,7 +93,7 @@ impl Summary<'_> {
     }
 
     fn repeat(&self) -> Option<(&'static str, String)> {
-        let command = self.outcome.command.clone();
+        let command = self.outcome.short_command.as_ref().or(self.outcome.command.as_ref()).cloned();
         Some((REPEAT, command.filter(|_| self.is_repeatable && !self.outcome.is_passed())?))
     }
 

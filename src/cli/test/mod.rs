@@ -16,7 +16,7 @@ use super::job::command_line::CommandLine;
 use super::job::last::Last;
 use super::job::plans;
 use super::job::selection::Jobs;
-use super::job::task::{Exercise, SUITE, test_count};
+use super::job::task::{Exercise, SUITE, selects_seeds, test_count};
 use super::job::test::Job;
 use super::job::test_args::TestArgs;
 use super::print::junit;
@@ -102,7 +102,7 @@ fn run_task(runner: &mut Runner<'_>, job: &Job<'_>, exercise: &Exercise) -> io::
     if status == 0 {
         runner
             .show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
-        runner.show(&conclusion(job, exercise))?;
+        runner.show(&conclusion(job, exercise, runner.line))?;
     }
     Ok(status)
 }
@@ -129,10 +129,10 @@ fn run_last(runner: &mut Runner<'_>, last: &Last<'_>) -> io::Result<u8> {
 }
 
 /// Returns the last line of a task whose tests have passed. It says what was tested.
-fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
+fn conclusion(job: &Job<'_>, exercise: &Exercise, line: &CommandLine<'_>) -> Text {
     let label = format!("task {}: ", exercise.task.name);
     let tests = counted(usize::try_from(job.count()).unwrap_or(usize::MAX), "test") + whose(job);
-    let left_out = left_out(job, exercise).unwrap_or_default();
+    let left_out = left_out(job, exercise, line).unwrap_or_default();
     let Some(gap) = exercise.gap() else {
         return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{left_out}"));
     };
@@ -145,9 +145,15 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
 }
 
 /// Returns the end of the last line of an exercise whose other tests real time has left out.
-fn left_out(job: &Job<'_>, exercise: &Exercise) -> Option<String> {
+fn left_out(job: &Job<'_>, exercise: &Exercise, line: &CommandLine<'_>) -> Option<String> {
     let (ran, all) = (job.count(), test_count(&exercise.task, true));
-    let remedy = if cfg!(target_os = "linux") { ", --sim runs them all" } else { "" };
+    let remedy = if !cfg!(target_os = "linux") || selects_seeds(&line.flags) || line.flags.has("--plan") {
+        ""
+    } else if line.flags.has("--no-sim") {
+        ", --sim in place of --no-sim runs them all"
+    } else {
+        ", --sim runs them all"
+    };
     let is_short = exercise.is_of_course && !job.program.is_virtual && ran < all;
     is_short.then(|| format!("; {ran} of {all} tests ran{remedy}"))
 }
@@ -162,7 +168,7 @@ fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
     let is_verified = status == 0 && runner.weak_plans() == 0;
     if is_verified && let Some(exercise) = &job.task {
-        let left_out = left_out(job, exercise).unwrap_or_default();
+        let left_out = left_out(job, exercise, runner.line).unwrap_or_default();
         runner.announce(&format!("this test meets the rules of task {}{left_out}", exercise.label()))?;
     }
     Ok(status)

@@ -29,6 +29,7 @@ pub(super) struct PendingTest<'a> {
     pub(super) folder: PathBuf,
     /// The command that repeats the test.
     pub(super) command: String,
+    pub(super) short_command: Option<String>,
     pub(super) started: Instant,
 }
 

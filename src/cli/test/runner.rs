@@ -213,12 +213,12 @@ impl<'a> Runner<'a> {
     ) -> impl Fn(Plan) -> io::Result<PendingTest<'j>> + use<'a, 'j> {
         let Self { args, line, store, .. } = *self;
         move |plan| {
-            let command = args
-                .graded
-                .clone()
-                .unwrap_or_else(|| line.typed_command("test", &job.flags(plan.settings.seed)));
+            let (command, short_command) = match &args.graded {
+                Some(command) => (command.clone(), None),
+                None => line.typed_commands(&job.flags(plan.settings.seed)),
+            };
             let folder = store.create_report(plan.workload)?;
-            Ok(PendingTest { job, subject, plan, folder, command, started: Instant::now() })
+            Ok(PendingTest { job, subject, plan, folder, command, short_command, started: Instant::now() })
         }
     }
 
@@ -274,7 +274,7 @@ impl<'a> Runner<'a> {
     /// 3. A test that also meets those has passed, and gets its gaps: what the pass has not verified.
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let (number, seed) = (test.number(), test.plan.settings.seed);
-        let PendingTest { job, plan, folder, command, .. } = test;
+        let PendingTest { job, plan, folder, command, short_command, .. } = test;
         let Judged { world, mut results, mut ending, recorded, .. } = judged;
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
@@ -301,6 +301,7 @@ impl<'a> Runner<'a> {
             ..Report::new(&world, &results, &description)
         };
         let mut outcome = Outcome::of(&report);
+        outcome.short_command = short_command;
         outcome.subject = Some(job.program.record());
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);

@@ -89,6 +89,9 @@ pub(crate) struct Outcome {
     /// What the seeds of a passed plan show, if it needs several.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) seeds: Option<String>,
+    /// The form of `command` that a summary prints in a project.
+    #[serde(skip)]
+    pub(crate) short_command: Option<String>,
     /// The path of the page. Only `--json` prints it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,

@@ -38,6 +38,8 @@ pub(crate) struct ErrorLine {
     pub(crate) is_suspicious: bool,
     /// Whether a service refused a change, and no client got an error with that code.
     pub(crate) is_absorbed: bool,
+    /// The ids of its messages, in ascending order.
+    pub(crate) messages: Vec<u64>,
 }
 
 /// Returns a sentence for each group of errors, the most suspicious group first.
@@ -64,6 +66,7 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
         sentence: group.describe(entries, names),
         is_suspicious: !is_routine(group.error.code),
         is_absorbed: is_absorbed(group),
+        messages: group.messages.iter().map(|entry| entry.id).collect(),
     };
     let mut notes = Vec::new();
     if let Some(Group { error, .. }) = others.iter().min_by_key(|group| Reverse(group.messages.len())) {
@@ -78,7 +81,7 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
     let notes =
-        notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false, is_absorbed: false });
+        notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false, is_absorbed: false, messages: Vec::new() });
     listed.iter().map(line).chain(notes).collect()
 }
 

@@ -1,5 +1,6 @@
 //! The results of a test as lines.
 
+use super::errors::ErrorLine;
 use super::line::{Kind, Line, Lines};
 use super::main_finding::{MainFinding, anomaly_lines};
 use super::{Reason, Results, SilentNode};
@@ -385,9 +386,14 @@ impl Writer<'_> {
         let errors = &self.results.errors;
         let short = match self.main.map(|main| main.reason) {
             Some(Reason::NoSuccess(_) | Reason::Unavailable) => Some((0, Kind::Example)),
-            // A refused `cas` is normal, so it is a lead only if no cause is known.
-            Some(Reason::Anomaly) if self.results.why.is_empty() => {
-                errors.iter().position(|error| error.is_absorbed).zip(Some(Kind::Note))
+            Some(Reason::Anomaly) => {
+                // A refused `cas` is normal, so it is no lead beside another cause.
+                let cause = self.results.why.first();
+                let is_lead = |error: &ErrorLine| {
+                    let has_message = |id: &u64| error.messages.binary_search(id).is_ok();
+                    error.is_absorbed && cause.is_none_or(|why| why.messages.iter().any(has_message))
+                };
+                errors.iter().position(is_lead).zip(Some(Kind::Note))
             }
             _ => None,
         };

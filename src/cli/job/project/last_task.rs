@@ -40,9 +40,11 @@ pub(super) fn follow(entries: &mut Vec<Entry>, given: &Given<'_>) -> io::Result<
         return Ok(None);
     }
     let Some(task) = task else {
+        if find(entries, "workload").is_some() {
+            return Ok(None);
+        }
         let flag = recorded.unwrap_or_default();
-        let error = format!("no task is selected: the last test here had {flag}; pass that again, or --task");
-        return find(entries, "workload").map(|_| None).ok_or_else(|| invalid(error));
+        return Err(invalid(format!("no task is selected: the last test here used {flag}; pass -w or --task")));
     };
 
     entries.insert(index, key.with_value(Value::Text(task.to_owned())));
@@ -61,7 +63,9 @@ fn named(given: &Given<'_>, current: Option<&str>) -> Option<String> {
     let tasks = flags.only(&["--task"]);
     let tasks: Vec<_> = tasks.iter().filter_map(|flag| flag.value.clone()?.into_string().ok()).collect();
     if !tasks.is_empty() {
-        return suite.select(&tasks).is_ok().then(|| format!("--task {}", tasks.join(",")));
+        // A grade of several tasks does not show which one the user is solving.
+        let is_named = suite.select(&tasks).ok()?.len() == 1 || given.command.get_name() != "grade";
+        return is_named.then(|| format!("--task {}", tasks.join(",")));
     }
 
     let name = flags.value("-w")?.to_str()?;

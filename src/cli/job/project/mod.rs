@@ -21,6 +21,7 @@ use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
 use crate::cli::print::screen::Screen;
+use crate::cli::print::text::Text;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite};
@@ -122,7 +123,8 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         let flags = Flags::of(&command, &matches);
         match followed {
             Some(line) if flags.has("--json") => print_note(&line),
-            line => print_styled(&line.into_iter().collect())?,
+            Some(line) => print_styled(&Text::from_line(line))?,
+            None => {}
         }
         // On a terminal, the heading of a test names the file.
         let has_heading = matches!(command.get_name(), "test" | "explore")
