@@ -165,6 +165,8 @@ pub struct SearchOptions {
     pub(crate) joins_messages: bool,
     /// The clients of `lin-kv` only read and write.
     pub(crate) omits_cas: bool,
+    /// `lin-kv` sends no `cas` for a missing key. A plan that does not list its operations keeps them that way.
+    pub(crate) omits_missing_keys: bool,
     /// `lin-kv` writes unique values and some keys only once, and reads all written keys at the end.
     pub(crate) keeps_evidence: bool,
     /// Sockets have at most the mean of [`Latency::LOCAL`] until the operations begin, as servers set up their cluster.

@@ -73,6 +73,7 @@ use crate::workbench::environment::settings::{Separation, Settings, TimeScale, T
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::file_error::{json_error, newer_format};
+use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{self, Workload};
 
 /// Maximum operations of a short plan.
@@ -335,7 +336,9 @@ impl Plan {
             return Err(expected("seeds.needed", "at least 1", 0));
         }
 
-        let settings = file.settings()?;
+        let mut settings = file.settings()?;
+        settings.search.omits_missing_keys =
+            rows.is_none() && matches!(workload.properties().form, Form::Registers);
         settings.check().map_err(|error| invalid_plan(error.to_string()))?;
 
         let operations = match rows {

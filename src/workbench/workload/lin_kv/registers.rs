@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::operations::{cas, read, register_operation, write};
+use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::linearizable::Action;
-use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::environment::settings::{SearchOptions, Settings};
+use crate::workbench::history::{ErrorKind, Invocation, Operation};
 use crate::workbench::workload::contract::{Generator, GeneratorContext};
 
 /// Maximum processes of a key. Each process can end with an indeterminate operation, which makes the search harder.
@@ -20,6 +21,8 @@ pub(super) const VALUES: i64 = 5;
 /// As in Maelstrom, a group has twice as many clients as there are nodes, and half of the clients only read. A third of
 /// the other operations are writes, the rest `cas`. Half of the `cas` expect the newest known value. Until a `cas` has
 /// succeeded, every `cas` expects this value, so that even a short test has a successful `cas`.
+///
+/// Some of the other `cas` name a key that no operation writes. On the key of the group, they would delay its first write.
 #[derive(Debug)]
 pub(super) struct Registers {
     next_key: i64,
@@ -30,8 +33,9 @@ pub(super) struct Registers {
     readers: Option<usize>,
     /// Whether a `cas` has succeeded.
     has_swapped: bool,
-    /// Whether writes replace all `cas` operations.
-    omits_cas: bool,
+    /// Whether a `cas` has failed because its key was missing.
+    has_missed_key: bool,
+    options: SearchOptions,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -59,7 +63,8 @@ impl Registers {
             group_size,
             readers: has_full_groups.then_some(settings.nodes),
             has_swapped: false,
-            omits_cas: settings.search.omits_cas,
+            has_missed_key: false,
+            options: settings.search,
         }
     }
 
@@ -82,7 +87,7 @@ impl Registers {
 
     /// Returns the value that a client's key is known to have, if the test still needs a successful `cas`.
     pub(super) fn first_swap_from(&self, client: usize) -> Option<i64> {
-        self.keys[client / self.group_size].value.filter(|_| !self.has_swapped && !self.omits_cas)
+        self.keys[client / self.group_size].value.filter(|_| !self.has_swapped && !self.options.omits_cas)
     }
 }
 
@@ -98,15 +103,18 @@ impl Generator for Registers {
         // A read also draws these numbers: the history of a seed depends on the number of draws.
         let mut from = cx.rng.i64(0..VALUES);
         let to = cx.rng.i64(0..VALUES);
-        if cx.rng.bool() || !self.has_swapped {
+        let expects_known = cx.rng.bool() || !self.has_swapped;
+        if expects_known {
             from = known.unwrap_or(from);
         }
-        let is_write = cx.rng.u8(0..3) == 0 || known.is_none() || self.omits_cas;
+        let is_write = cx.rng.u8(0..3) == 0 || known.is_none() || self.options.omits_cas;
 
         if is_read {
             read(key)
         } else if is_write {
             write(key, to)
+        } else if !expects_known && !self.options.omits_missing_keys && (from == to || !self.has_missed_key) {
+            cas(self.new_key(), from, to)
         } else {
             cas(key, from, to)
         }
@@ -114,11 +122,14 @@ impl Generator for Registers {
 
     fn completed(&mut self, client: usize, invocation: &Invocation) {
         let Some(operation) = register_operation(invocation) else { return };
+        let is_cas = matches!(operation.action, Action::Cas { .. });
+        self.has_missed_key |=
+            is_cas && invocation.error == Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST));
         if operation.completion != Completion::Ok {
             return;
         }
 
-        self.has_swapped |= matches!(operation.action, Action::Cas { .. });
+        self.has_swapped |= is_cas;
         let key = &mut self.keys[client / self.group_size];
         if operation.key == key.name {
             key.value = operation.value_after();
@@ -140,7 +151,7 @@ mod tests {
     fn actions(settings: &Settings, process: fn(usize, usize) -> usize) -> Vec<(usize, i64, Action)> {
         let mut rng = fastrand::Rng::with_seed(1);
         let mut registers = Registers::new(settings);
-        registers.has_swapped = true;
+        (registers.has_swapped, registers.has_missed_key) = (true, true);
         // No `cas` uses this value.
         registers.keys.iter_mut().for_each(|key| key.value = Some(99));
         let mut next = |turn: usize| {
@@ -157,9 +168,24 @@ mod tests {
         actions.iter().filter(|(.., action)| is_counted(*action)).count()
     }
 
+    /// The settings of a plan without operations.
+    fn without_missing_keys(nodes: usize, workers: usize) -> Settings {
+        let search = SearchOptions { omits_missing_keys: true, ..SearchOptions::default() };
+        Settings { nodes, workers, search, ..Settings::default() }
+    }
+
+    #[test]
+    fn a_tenth_of_the_cas_name_a_key_of_their_own() {
+        let actions = actions(&Settings { nodes: 1, workers: 2, ..Settings::default() }, |_, client| client);
+        let missing: Vec<_> = actions.into_iter().filter(|&(_, key, _)| key > 0).collect();
+        let keys: BTreeSet<_> = missing.iter().map(|&(_, key, _)| key).collect();
+        assert_eq!(count(&missing, |action| matches!(action, Action::Cas { .. })), keys.len());
+        assert!((150..250).contains(&missing.len()) && missing.len() == keys.len(), "{missing:?}");
+    }
+
     #[test]
     fn half_of_the_clients_of_a_key_only_read() {
-        let settings = Settings { nodes: 3, workers: 12, ..Settings::default() };
+        let settings = without_missing_keys(3, 12);
         let actions = actions(&settings, |_, client| client);
         for &(client, key, action) in &actions {
             assert_eq!(key, [0, 1][client / 6]);
@@ -173,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_key_has_twenty_processes() {
-        let settings = Settings { nodes: 1, workers: 2, ..Settings::default() };
+        let settings = without_missing_keys(1, 2);
         // Each client continues as another process after 100 operations.
         let actions = actions(&settings, |turn, client| 2 * (turn / 200) + client);
         let keys: Vec<i64> = actions.iter().step_by(2_000).map(|&(_, key, _)| key).collect();
