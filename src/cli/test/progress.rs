@@ -150,6 +150,7 @@ mod tests {
             outcome,
             is_final: false,
             is_probe: false,
+            is_local: false,
             error: None,
         };
         let mut history = [

@@ -178,6 +178,7 @@ mod tests {
             outcome,
             is_final: process == 2,
             is_probe: false,
+            is_local: false,
             error: None,
         };
         let history = [

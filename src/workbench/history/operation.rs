@@ -112,6 +112,8 @@ pub struct Invocation {
     pub is_final: bool,
     /// Whether the operation only tests whether the node responds.
     pub is_probe: bool,
+    /// Whether the client has ended the operation without a request, as for some `assign` of `kafka`.
+    pub(crate) is_local: bool,
     /// Why the operation is not `ok`, if a verdict can depend on it. The [outcome](Self::outcome) has the text.
     pub(crate) error: Option<ErrorKind>,
 }

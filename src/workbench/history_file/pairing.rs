@@ -299,6 +299,7 @@ impl<'a> Pairing<'a> {
             operation,
             interval: Interval { invoked: Instant::START, completed: Instant::END },
             outcome: Outcome::Info(STILL_OPEN.into()),
+            is_local: false,
             error: None,
             is_final: event.is_final,
             is_probe: event.is_probe,

@@ -45,6 +45,7 @@ fn invocation(fields: &[(&str, i64)], from: u64, to: u64, outcome: Outcome) -> I
         outcome,
         is_final: false,
         is_probe: false,
+        is_local: false,
         error: None,
     }
 }

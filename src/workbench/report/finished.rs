@@ -125,6 +125,7 @@ mod tests {
             outcome: Outcome::Silence { is_indefinite: true },
             is_final: false,
             is_probe: false,
+            is_local: false,
             error: None,
         };
         let first_reason = |starved: &[usize]| {

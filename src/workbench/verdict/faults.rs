@@ -38,8 +38,7 @@ pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
 }
 
 pub(super) fn has_served(world: &World) -> bool {
-    // An `assign` of `kafka` can succeed without a request.
-    world.history().iter().any(|invocation| is_served(invocation) && invocation.operation.f != "assign")
+    world.history().iter().any(is_served)
 }
 
 /// Describes the writes at the end of a search, if no node has accepted one.

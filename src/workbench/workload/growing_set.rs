@@ -259,6 +259,7 @@ mod tests {
                 outcome: Outcome::Ok(Data::Null),
                 is_final: false,
                 is_probe: false,
+                is_local: false,
                 error: None,
             }
         };

@@ -142,6 +142,7 @@ mod tests {
             outcome: Outcome::Ok(id.into()),
             is_final: false,
             is_probe: false,
+            is_local: false,
             error: None,
         }
     }

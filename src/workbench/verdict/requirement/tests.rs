@@ -17,6 +17,7 @@ fn ok(f: &'static str, result: &str) -> Invocation {
         outcome: Outcome::Ok(result),
         is_final: false,
         is_probe: false,
+        is_local: false,
         error: None,
     }
 }

@@ -190,6 +190,7 @@ mod tests {
             outcome: Outcome::Ok(Data::Ints(Vec::new())),
             is_final: false,
             is_probe: false,
+            is_local: false,
             error: None,
         };
 
@@ -221,6 +222,7 @@ mod tests {
                 outcome: Outcome::Ok(answer),
                 is_final: false,
                 is_probe: false,
+                is_local: false,
                 error: None,
             })
             .collect();

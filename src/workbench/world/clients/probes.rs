@@ -123,7 +123,7 @@ pub(crate) fn is_served(invocation: &Invocation) -> bool {
                 | ErrorCode::TXN_CONFLICT
         ))
     );
-    invocation.was_sent()
+    !invocation.is_local
         && !is_refused
         && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
 }

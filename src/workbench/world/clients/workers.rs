@@ -128,6 +128,7 @@ impl Clients {
             outcome: unfinished.take().unwrap_or_else(|| Outcome::Info("the test ended".into())),
             is_final: matches!(self.phase, Phase::Final | Phase::Probing | Phase::Writing),
             is_probe: matches!(self.phase, Phase::Probing | Phase::Writing),
+            is_local: matches!(step, Step::Done(_)),
             error,
         });
 
