@@ -67,7 +67,8 @@ impl CatchUp {
             let pause = gap.max(PAUSE);
             // Slow turns in a row must not extend the wait.
             if is_pause && after_pause.is_none_or(|earlier| pause > earlier.pause * 2) {
-                *after_pause = Some(WaitingInput { end: input_arrived(), pause, deadline: start + pause * 2 });
+                *after_pause =
+                    Some(WaitingInput { end: input_arrived(), pause, deadline: start + pause * 2 });
             }
             if start < *until
                 || after_pause.is_some_and(|input| input_handled < input.end && start < input.deadline)

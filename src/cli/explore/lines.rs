@@ -19,7 +19,7 @@ pub(super) const COMPARED: &str = "  compared two runs of each seed, and found n
 
 /// Returns the line that counts seeds, messages and faults.
 pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
-    let Findings { seeds, unknown, messages, simulated, faults, .. } = findings;
+    let Findings { seeds, unknown, messages, simulated, combined, .. } = findings;
     let elapsed = elapsed.as_secs_f64();
     #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
     let rate = *seeds as f64 / elapsed.max(0.001);
@@ -29,7 +29,7 @@ pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
         0 => String::new(),
         count => format!(", {count} unknown"),
     };
-    let faults = fault_list(faults);
+    let faults = fault_list(&combined.faults);
 
     format!(
         "{}{unknown}, {rate:.decimals$} a second, {:.0} s simulated in {elapsed:.1} s, {messages} messages; faults: {faults}",

@@ -85,7 +85,6 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if search.as_ref().is_some_and(|(search, _)| search.is_built_in(line)) {
         print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
     }
-    let is_changed = search.as_ref().is_some_and(|(search, _)| !search.changes.is_empty());
     let task = search.and_then(|(search, _)| search.task);
     let gaps =
         if verdict == Verdict::Valid { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
@@ -95,8 +94,8 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         }
         print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
     } else {
-        // Scripts read the last line. It is the verdict, unless the task is changed.
-        let place = if is_changed { conclusion.len() } else { 0 };
+        // Scripts read the last line. It is the verdict, unless a gap qualifies that.
+        let place = if merged.findings.gaps.qualify_pass(args.strict) { conclusion.len() } else { 0 };
         conclusion.splice(place..place, gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
@@ -145,10 +144,14 @@ impl Merged {
             )));
         }
 
-        if !lists_gaps && let Some((search, flags)) = Search::parse(&search, line) {
-            findings.gaps = search.gaps(&flags, line);
-            if findings.without_clients > 0 && !flags.has("--plan") {
-                findings.gaps.add(Gap::FewClients);
+        if let Some((search, flags)) = Search::parse(&search, line) {
+            // The summaries of earlier versions lack these gaps.
+            findings.gaps.extend(search.named_faults(&flags));
+            if !lists_gaps {
+                findings.gaps = search.gaps(&flags, line);
+                if findings.without_clients > 0 && !flags.has("--plan") {
+                    findings.gaps.add(Gap::FewClients);
+                }
             }
         }
         self.shards.insert(shard.part, Source { file, error, build });
@@ -194,14 +197,14 @@ impl Merged {
 
     /// Returns the lines before the verdict.
     fn lines(&self) -> Vec<String> {
-        let Findings { seeds, unknown, messages, faults, .. } = &self.findings;
+        let Findings { seeds, unknown, messages, combined, .. } = &self.findings;
         let mut lines = vec![
             format!("explore {}: {} of {} shards", self.search, self.shards.len(), self.parts),
             format!(
                 "{}, {} unknown, {messages} messages; faults: {}",
                 counted(*seeds, "seed"),
                 unknown.count(),
-                lines::fault_list(faults)
+                lines::fault_list(&combined.faults)
             ),
         ];
         lines.extend(Coverage::of_shards(&self.findings).iter().flat_map(coverage::effects));

@@ -41,7 +41,7 @@ use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
 use crate::workbench::report::files::check_own_page;
 use crate::workbench::text::format::{counted, with_path};
-use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
 
 pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     let own = line.own;
@@ -255,7 +255,10 @@ fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> i
     let is_shortened = tasks.iter().any(|checked| checked.gaps().contains(&Gap::MissingSeeds));
     let remark = args.seeds.filter(|_| is_shortened).map(|seeds| format!(", but only with --seeds {seeds}"));
     let total = |row: &Row<'_>| {
-        output::total(table, row) + remark.as_deref().filter(|_| row.passed() > 0).unwrap_or_default()
+        let weak = row.tasks.iter().filter(|graded| graded.gaps.qualify_pass(args.output.strict)).count();
+        let gaps = (weak > 0).then(|| format!("; {NOT_VERIFIED}: {}", counted(weak, "task")));
+        output::total(table, row)
+            + remark.as_deref().filter(|_| row.passed() > 0).or(gaps.as_deref()).unwrap_or_default()
     };
     if args.json {
         print(format!("{:#}\n", output::json(args, table)).as_bytes())

@@ -4,7 +4,7 @@ use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
-use std::{fs, io, mem};
+use std::{fs, io};
 
 use super::args::GradeArgs;
 use super::progress::Progress;
@@ -21,8 +21,8 @@ use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::handling::Handling;
 use crate::workbench::workload::mistake::Mistake;
 
 /// What all tasks of a grade share.
@@ -150,7 +150,7 @@ impl Attempt<'_> {
         }
 
         let Some(test) = test else { return Ok(CaseOutcome::Passed) };
-        let mut handling = Handling::NONE;
+        let mut combined = Combined::default();
         for (number, &seed) in (1..).zip(&test.seeds) {
             // A report can have tens of megabytes, so only that of the last seed is kept.
             if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
@@ -164,11 +164,9 @@ impl Attempt<'_> {
             if !outcome.is_passed() {
                 return Ok(outcome);
             }
-            if let Some(test) = &mut graded.test {
-                handling.add(mem::take(&mut test.handling));
-            }
+            combined.add(graded.test.as_mut().and_then(|test| test.shown.take()).unwrap_or_default());
         }
-        handling.update(&mut graded.gaps);
+        combined.update(&mut graded.gaps);
         Ok(CaseOutcome::Passed)
     }
 

@@ -191,7 +191,12 @@ impl<'a> CommandLine<'a> {
 
     fn long_command(&self, program: &str, subcommand: &str, flags: &Flags) -> String {
         let build = self.project.build.as_ref().map(ToString::to_string);
-        self.in_project_folder(build.into_iter().chain([self.command_in(Path::new(""), program, subcommand, flags)]))
+        self.in_project_folder(build.into_iter().chain([self.command_in(
+            Path::new(""),
+            program,
+            subcommand,
+            flags,
+        )]))
     }
 
     fn in_project_folder(&self, steps: impl IntoIterator<Item = String>) -> String {

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
-use super::faults::check_driver;
+use super::faults::{self, check_driver};
 use super::flags::Flags;
 use super::further_tests::{command_for, gap_of_task};
 use super::nodes::check_fault_nodes;
@@ -89,7 +89,15 @@ impl Search {
     pub(in crate::cli) fn gaps(&self, flags: &Flags, line: &CommandLine<'_>) -> Gaps {
         let mut gaps = line.gaps(flags);
         gaps.extend(task::gap(&self.changes));
+        gaps.extend(self.named_faults(flags));
         gaps
+    }
+
+    /// Returns a gap for each fault that the user has named in `--nemesis`. The first seed with that fault removes it.
+    pub(in crate::cli) fn named_faults(&self, flags: &Flags) -> impl Iterator<Item = Gap> + use<> {
+        let named = self.args.job.load.nemesis.as_deref().filter(|_| flags.has("--nemesis"));
+        let kinds = named.and_then(|named| faults::kinds(named, |_| false).ok());
+        kinds.into_iter().flatten().map(Gap::MissedFault)
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.

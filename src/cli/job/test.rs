@@ -20,7 +20,7 @@ use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::grade::Task;
 use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::{Observations, effects, purpose};
+use crate::workbench::verdict::{effects, purpose};
 use crate::workbench::workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -199,16 +199,6 @@ impl<'a> Job<'a> {
         if self.is_graded && !allows_idle_faults {
             let is_from_search = self.plan.origin.is_from_search();
             gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
-        }
-        gaps
-    }
-
-    /// Returns a gap for each effect that a passed test has not shown. A reduced plan has only what its failure needs.
-    pub(in crate::cli) fn unobserved(&self, world: &World) -> Gaps {
-        let mut gaps = Gaps::default();
-        if !self.plan.may_be_reduced() {
-            let missing = Observations::of(world.history(), world.workload()).missing;
-            gaps.extend(missing.into_iter().map(Gap::Unobserved));
         }
         gaps
     }

@@ -75,6 +75,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
 
 /// Runs jobs until one fails, and returns the last exit status.
 fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
+    let mut weak_tasks = Vec::new();
     for job in jobs {
         let exercise = match &job.task {
             Some(exercise) if !runner.args.task.is_empty() => exercise,
@@ -86,6 +87,14 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
         if status != 0 {
             return Ok(status);
         }
+        if runner.gaps_of_job().qualify_pass(false) {
+            weak_tasks.push(&*exercise.task.name);
+        }
+    }
+
+    // The last line must not hide the gap of an earlier task.
+    if !weak_tasks.is_empty() && !runner.gaps_of_job().qualify_pass(false) {
+        runner.show(&Text::from_line(format_args!("{NOT_VERIFIED}: task {}", weak_tasks.join(", "))))?;
     }
     Ok(0)
 }
@@ -102,7 +111,7 @@ fn run_task(runner: &mut Runner<'_>, job: &Job<'_>, exercise: &Exercise) -> io::
     if status == 0 {
         runner
             .show(&job.gaps(runner.line).after_tests(runner.screen().is_some()).map(Gap::line).collect())?;
-        runner.show(&conclusion(job, exercise, runner.line))?;
+        runner.show(&conclusion(job, exercise, runner))?;
     }
     Ok(status)
 }
@@ -129,18 +138,21 @@ fn run_last(runner: &mut Runner<'_>, last: &Last<'_>) -> io::Result<u8> {
 }
 
 /// Returns the last line of a task whose tests have passed. It says what was tested.
-fn conclusion(job: &Job<'_>, exercise: &Exercise, line: &CommandLine<'_>) -> Text {
+fn conclusion(job: &Job<'_>, exercise: &Exercise, runner: &Runner<'_>) -> Text {
     let label = format!("task {}: ", exercise.task.name);
     let tests = counted(usize::try_from(job.count()).unwrap_or(usize::MAX), "test") + whose(job);
-    let left_out = left_out(job, exercise, line).unwrap_or_default();
-    let Some(gap) = exercise.gap() else {
-        return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{left_out}"));
+    let left_out = left_out(job, exercise, runner.line).unwrap_or_default();
+    let doubt = match (exercise.gap(), runner.gaps_of_job()) {
+        (Some(gap), _) => gap.to_string(),
+        // The lines above have these gaps.
+        (None, gaps) if gaps.qualify_pass(false) => format!("has {}", counted(gaps.iter().count(), "gap")),
+        _ => return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{left_out}")),
     };
     Text::from_verdict(
         &label,
         Verdict::Unknown,
         NOT_VERIFIED,
-        &format!(": passed {tests}, but {gap}{left_out}"),
+        &format!(": passed {tests}, but {doubt}{left_out}"),
     )
 }
 

@@ -28,10 +28,10 @@ use crate::workbench::explore::search::{NOT_REPEATED, Replay};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
+use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::gap::{Gap, Gaps, Place};
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Kind;
-use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
@@ -49,6 +49,8 @@ pub(super) struct Runner<'a> {
     pub(super) scope: Scope,
     /// With `--last --json`: the passed repetition, whose line waits for the tests of its task.
     repetition: Option<Outcome>,
+    /// The gaps of that repetition which the tests of its task cannot disprove.
+    repetition_gaps: Gaps,
     so_far: SoFar,
 }
 
@@ -59,7 +61,7 @@ pub(super) enum Scope {
     Single,
     /// They are a task, which has one last line.
     Task,
-    /// It repeats the last failure. If it passes, its task follows, so it has no case and no gaps of its own.
+    /// It repeats the last failure. If it passes, its task follows, so it has no case of its own.
     BeforeTask,
     /// It is one of several plans, so a later failure can replace the last one.
     Folder,
@@ -68,9 +70,7 @@ pub(super) enum Scope {
 /// What the earlier tests of the running job have shown.
 #[derive(Default)]
 struct SoFar {
-    /// The effects that none of them has shown.
-    unobserved: Gaps,
-    handling: Handling,
+    combined: Combined,
     printed_gaps: Gaps,
     has_printed_notes: bool,
     /// Whether a node has used a socket or changed a file outside its data folder.
@@ -97,6 +97,7 @@ impl<'a> Runner<'a> {
             gaps: Vec::new(),
             scope: Scope::Single,
             repetition: None,
+            repetition_gaps: Gaps::default(),
             so_far: SoFar::default(),
         }
     }
@@ -318,12 +319,8 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(job.gaps(self.line));
             outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
             outcome.gaps.extend(job.gaps_of_run(&world));
-            // A later test can still show a missing effect, so only the job's last test reports these gaps.
-            self.so_far.unobserved.add_test(&job.unobserved(&world), seed, number == 1);
-            if number == job.count() {
-                outcome.gaps.extend(mem::take(&mut self.so_far.unobserved));
-            }
-            self.add_handling(job, number, &world, replay, &mut outcome);
+            outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
+            self.combine(job, number, Combined::of_test(&world, &plan), replay, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
@@ -351,34 +348,38 @@ impl<'a> Runner<'a> {
         Ended { outcome, folder, written, has_crashed }
     }
 
-    /// Adds the gaps about types that nodes have never handled to the passed test with this number.
-    fn add_handling(
+    /// Adds the gaps that only all tests of a job can show to its passed test with this number.
+    fn combine(
         &mut self,
         job: &Job<'_>,
         number: u64,
-        world: &World,
+        mut shown: Combined,
         replay: Option<&Replay>,
         outcome: &mut Outcome,
     ) {
-        let handling = &mut self.so_far.handling;
-        handling.add(Handling::of(world));
-        if let Some(replay) = replay {
-            handling.add(replay.handling.clone());
+        shown.handling.add(replay.map_or(Handling::NONE, |replay| replay.handling.clone()));
+        if job.task.is_none() {
+            // Without a task, each test answers for its own requests.
+            self.so_far.combined.handling = Handling::NONE;
+            outcome.gaps.extend(shown.handling.gaps());
         }
-        // A later test of the task can still disprove a gap.
-        if job.task.is_some() && number < job.count() {
-            return;
+        self.so_far.combined.add(shown);
+        if number == job.count() {
+            let combined = mem::take(&mut self.so_far.combined);
+            combined.update(&mut outcome.gaps);
+            outcome.shown = self.args.graded.is_some().then_some(combined);
         }
+    }
 
-        let handling = mem::take(handling);
-        handling.update(&mut outcome.gaps);
-        if self.args.graded.is_some() {
-            outcome.handling = handling;
-        }
+    /// The distinct gaps of the passed tests of the last job.
+    pub(super) const fn gaps_of_job(&self) -> &Gaps {
+        &self.so_far.printed_gaps
     }
 
     /// Prints a repetition that has passed before its task, or keeps it for `--json`.
     fn pass_repetition(&mut self, job: &Job<'_>, Ended { mut outcome, folder, .. }: Ended) -> io::Result<u8> {
+        let lasting = outcome.gaps.iter().filter(|gap| gap.needs_one_test());
+        self.repetition_gaps.extend(lasting.map(|gap| gap.in_seed(job.plan.settings.seed, None)));
         if self.args.json {
             outcome.report = Some(page(&folder));
             outcome.gaps = Gaps::default();

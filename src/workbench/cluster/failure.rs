@@ -28,6 +28,12 @@ pub struct Failure {
     pub(crate) kind: FailureKind,
 }
 
+impl Failure {
+    pub(crate) fn new(node: usize, at: Instant, kind: FailureKind, reason: String) -> Self {
+        Self { node, at, reason, verdict: kind.verdict(), line: None, unnoticed: None, count: 1, kind }
+    }
+}
+
 /// The kind of a [`Failure`]. It has no node, time or value, so it is equal for repetitions of a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FailureKind {

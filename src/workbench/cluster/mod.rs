@@ -281,16 +281,8 @@ impl<E> Cluster<E> {
             return;
         }
         reason.extend(self.describe_held_greeting(node));
-        self.failure = Some(Failure {
-            node,
-            at: self.now,
-            reason,
-            verdict: kind.verdict(),
-            line: line.map(line_excerpt),
-            unnoticed: None,
-            count: 1,
-            kind,
-        });
+        self.failure =
+            Some(Failure { line: line.map(line_excerpt), ..Failure::new(node, self.now, kind, reason) });
     }
 
     /// Notes a protocol error. The test continues, because the report lists all kinds of errors. Only a wrong response to

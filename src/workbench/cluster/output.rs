@@ -147,6 +147,9 @@ impl<E> Cluster<E> {
         let Message { line, body, in_reply_to, header, .. } = message;
         let text = body.value().raw();
         let id = self.journal.sent(self.now, src, dest, text);
+        if !matches!(in_reply_to, Ok(Some(_))) {
+            self.network.note_call(node, dest);
+        }
 
         match dest {
             Address::Client(client) => {

@@ -3,32 +3,31 @@
 //! A test ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
 //!
 //! - A *storm*: one instant has far more messages than its operations can cause.
-//! - An *exchange*: messages go on without a rest while no request is open. The clock is held, so that messages from
-//!   timers end, however many they are. With a latency, an exchange looks like gossip, and the time limit ends the test.
+//! - An *exchange*: messages go on although the clock is *held*. They then have no cost and no latency, so the network
+//!   *rests* between the messages of timers, however many they are. It never rests if each message causes another one.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 //!
 //! While a request is open, its response can end the messages, so their [cost](super::cost) moves the clock. If that
-//! makes a request time out, the verdict is unknown too.
+//! makes a request time out, the verdict is unknown too. But no response ends requests that [circle](super::forwards).
 //!
-//! Nodes do not wait while a message with the local latency is in transit. The clock cannot be held for such messages, so
-//! that latency is skipped after many messages without a wait.
+//! A chosen latency is part of the test. With it, the clock is held only for circling requests whose cost already delays
+//! the clock. Any exchange that outlasts the test is examined afterwards, without a record.
 
 use std::collections::BTreeMap;
 use std::mem;
 
-use serde::Deserialize;
-
 use super::cost::{Cost, Delays, TIME_PER_MESSAGE};
+use super::forwards::{Forwards, Message};
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::environment::fault::Fault;
-use crate::workbench::environment::journal::BodyHeader;
 use crate::workbench::environment::nemesis::Window;
-use crate::workbench::environment::network::Distribution;
+use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::text::format::thousands;
-use crate::workbench::verdict::endless::COST_LIMIT;
+use crate::workbench::verdict::endless::{COST_LIMIT, LOOP_LIMIT, STORM_LIMIT};
 use crate::workbench::verdict::needs_more_successes;
-use crate::workbench::world::World;
+use crate::workbench::world::{Failure, World};
 
 /// The latency of a network without delay. Steps of this length count as one instant.
 const LATENCY_MIN: Duration = Duration::from_micros(1);
@@ -43,13 +42,17 @@ const MESSAGES_MAX: usize = 50_000;
 const RECENT_INSTANTS: usize = 4;
 const MESSAGES_PER_OPERATION: usize = 100;
 
-/// Messages without a wait of all nodes after which the local latency is skipped, until they wait.
+/// The network rests if it is empty for longer than a message takes. A runtime can sleep a few microseconds before it runs
+/// a handler, as that of Go does.
+const REST: Duration = TIME_PER_MESSAGE;
+
+/// Messages without a rest after which the local latency is skipped.
 const SKIP_LATENCY_AFTER: usize = 2_000;
 
-/// Messages without a wait of all nodes after which the clock is held.
+/// Messages without a rest after which the clock is held.
 const HOLD_AFTER: usize = 20_000;
 
-/// Maximum steps while the clock is held.
+/// Maximum steps with messages while the clock is held.
 const HELD_STEPS_MAX: usize = 10_000;
 
 /// The cost of messages counts as the cause of a timeout if it is at least the timeout divided by this number.
@@ -85,9 +88,9 @@ pub(super) struct Flood {
     /// The numbers of timeouts, and of messages from and to clients, at the last step.
     timeouts: u64,
     client_messages: u64,
-    /// Messages since all nodes last waited for a later time, and the steps since then in which the clock was held.
-    restless: usize,
-    held_steps: usize,
+    exchange: Exchange,
+    /// Whether the test is over, and the nodes run on until the network rests.
+    is_after_test: bool,
     /// The beginning of this instant, and its messages.
     instant: Instant,
     messages: usize,
@@ -98,6 +101,16 @@ pub(super) struct Flood {
     total: usize,
     /// The number of sampled messages by sender and type. A failure names the most frequent pair.
     sample: BTreeMap<(usize, String), usize>,
+}
+
+/// The messages since the last rest of the network.
+#[derive(Default)]
+struct Exchange {
+    messages: usize,
+    /// How long the network has been empty, without the cost of messages.
+    empty_for: Duration,
+    held_steps: usize,
+    forwards: Forwards,
 }
 
 /// Consecutive turns in which a node wrote much and did not wait.
@@ -118,39 +131,41 @@ pub(super) enum TurnEnd {
 impl Flood {
     /// Counts a line that a node wrote.
     pub(super) fn count(&mut self, node: usize, line: &[u8]) {
-        #[derive(Deserialize)]
-        struct Message {
-            body: BodyHeader,
+        if self.count_message()
+            && let Ok(message) = serde_json::from_slice::<Message>(line)
+        {
+            let kind = message.body.get("type").and_then(|kind| kind.as_str()).unwrap_or_default();
+            self.add_sample(node, &excerpt(kind).to_string());
+            self.exchange.forwards.add(message);
         }
-
-        self.count_with(node, || {
-            Some(excerpt(&serde_json::from_slice::<Message>(line).ok()?.body.kind).to_string())
-        });
     }
 
     /// Counts a segment or a datagram of this type.
     pub(super) fn count_socket_message(&mut self, node: usize, kind: &str) {
-        self.count_with(node, || Some(kind.to_owned()));
+        if self.count_message() {
+            self.add_sample(node, kind);
+        }
     }
 
-    fn count_with(&mut self, node: usize, kind: impl FnOnce() -> Option<String>) {
+    /// Returns whether the message belongs into the sample.
+    fn count_message(&mut self) -> bool {
         self.total += 1;
         self.uncharged += 1;
-        self.restless += 1;
         self.messages += 1;
+        self.exchange.messages += 1;
+        self.exchange.empty_for = Duration::ZERO;
+        self.total.is_multiple_of(SAMPLE_EVERY) && self.is_suspicious()
+    }
 
-        if self.total.is_multiple_of(SAMPLE_EVERY)
-            && self.is_suspicious()
-            && self.sample.len() < SAMPLE_MAX
-            && let Some(kind) = kind()
-        {
-            *self.sample.entry((node, kind)).or_default() += 1;
+    fn add_sample(&mut self, node: usize, kind: &str) {
+        if self.sample.len() < SAMPLE_MAX {
+            *self.sample.entry((node, kind.to_owned())).or_default() += 1;
         }
     }
 
     /// Whether messages are sampled: there are many of them, or their cost has recently delayed the clock.
     fn is_suspicious(&self) -> bool {
-        self.messages.max(self.restless) > SAMPLE_AFTER
+        self.messages.max(self.exchange.messages) > SAMPLE_AFTER
             || self.delays.sum() > Duration::ZERO
             || self.loops.values().any(|turns| turns.messages > SAMPLE_AFTER)
     }
@@ -177,7 +192,7 @@ impl Flood {
         let (node, kind) = self.main_sender(world);
         let reason =
             format!("nodes send without end: {messages}{kind}. Does each such message cause another one?");
-        world.end_at_limit(node, "messages at one instant", reason);
+        world.end_at_limit(node, STORM_LIMIT, reason);
     }
 
     /// Ends a test that lacks responses, if a loop or the cost of messages can be the cause.
@@ -251,7 +266,7 @@ impl Flood {
         let messages = thousands(self.loops[&node].messages);
         world.end_at_limit(
             node,
-            "messages without a wait",
+            LOOP_LIMIT,
             format!("it sends without end: {messages} messages without a wait{kind}"),
         );
     }
@@ -267,21 +282,39 @@ impl Flood {
         self.most_frequent(|_| true).unwrap_or((world.settings().first_node, String::new()))
     }
 
-    /// Whether the nodes have to run on after the last response, because open requests can have hidden an exchange.
+    /// Records the flood of an interrupted test.
+    pub(super) fn explain_interruption(&self, world: &mut World) {
+        let Exchange { messages, forwards, .. } = &self.exchange;
+        let is_flood =
+            *messages > SAMPLE_AFTER && (forwards.are_circling() || self.delays.sum() > Duration::ZERO);
+        if world.is_abandoned() && is_flood {
+            let (node, kind) = self.main_sender(world);
+            let reason =
+                format!("nodes may send without end: {} messages without a rest{kind}", thousands(*messages));
+            world.waits_mut().flood =
+                Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
+        }
+    }
+
+    /// Whether a complete test has ended in an exchange that is too long for one operation. The clock is then held.
+    pub(super) fn outlasts_test(&mut self, world: &World) -> bool {
+        self.is_after_test = self.exchange.messages > MESSAGES_PER_OPERATION;
+        self.is_undecided(world)
+    }
+
+    /// Whether the nodes have to run on, because the exchange that has outlasted the test goes on.
     pub(super) fn is_undecided(&self, world: &World) -> bool {
-        self.restless > HOLD_AFTER && world.failure().is_none() && !world.is_abandoned()
+        self.is_after_test && self.exchange.messages > 0 && world.failure().is_none() && !world.is_abandoned()
     }
 
     /// Returns the time of the next step. The next event is `due`.
     pub(super) fn next_time(&mut self, world: &mut World, now: Instant, due: Instant) -> Instant {
         self.check_errors(world);
-        let client_messages = world.journal().clients.sent;
-        let has_client_traffic = mem::replace(&mut self.client_messages, client_messages) < client_messages;
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         let has_fault =
             world.faults().iter().filter(|fault| can_stop_nodes(fault)).any(|fault| fault.to.is_none());
-        let is_held = self.restless > HOLD_AFTER
-            && (world.is_over() || !(has_fault || has_client_traffic || world.awaits_response()));
+        let is_held = self.is_after_test || (!has_fault && self.may_hold(world));
+        self.client_messages = world.journal().clients.sent;
 
         let (messages, wait) = (mem::take(&mut self.uncharged), due - now);
         let delay = self.cost.charge(if is_held { 0 } else { messages }, wait);
@@ -290,24 +323,50 @@ impl Flood {
             self.delays.add(next, delay);
         }
 
+        let last_due = world.network().network.last_due;
+        self.exchange.empty_for += due - now.max(last_due);
+        let is_resting = self.exchange.empty_for > REST;
+        if is_resting {
+            self.exchange = Exchange::default();
+        }
         let has_local_latency = world.settings().latency.spread == Distribution::Local;
-        let network = &mut world.network().network;
-        let has_message_in_transit = has_local_latency && network.last_due > now;
-        // All nodes wait for a later time, so the exchange of messages has ended.
-        if delay == Duration::ZERO && wait > LATENCY_MIN && !has_message_in_transit {
-            (self.restless, self.held_steps) = (0, 0);
-        } else if is_held {
-            self.held_steps += 1;
-        }
-        network.skips_local_latency = self.restless > SKIP_LATENCY_AFTER;
+        world.network().network.skips_latency =
+            (is_held && !is_resting) || (has_local_latency && self.exchange.messages > SKIP_LATENCY_AFTER);
 
-        if self.held_steps > HELD_STEPS_MAX {
-            self.fail_for_endless(world, &format!("{} messages without a wait", thousands(self.restless)));
-        }
-        if next > now + LATENCY_MIN && next >= self.instant + world.settings().latency.mean.min(INSTANT_MAX) {
+        // Timers go on while messages from before the hold are in transit.
+        if is_held && !is_resting && last_due <= now + LATENCY_MIN {
+            self.count_held_step(world, messages);
+        } else if next > now + LATENCY_MIN
+            && next >= self.instant + world.settings().latency.mean.min(INSTANT_MAX)
+        {
             self.begin_instant(next, world.history().len());
         }
         next
+    }
+
+    /// Whether the exchange is long, and holding the clock does not keep a correct node from ending it.
+    fn may_hold(&self, world: &World) -> bool {
+        if self.exchange.messages <= HOLD_AFTER {
+            return false;
+        }
+        let are_circling = self.exchange.forwards.are_circling();
+        if world.settings().latency.mean > Latency::LOCAL.mean {
+            return are_circling && self.delays.sum() > Duration::ZERO;
+        }
+        let has_client_traffic = self.client_messages < world.journal().clients.sent;
+        are_circling || !(has_client_traffic || world.awaits_response())
+    }
+
+    fn count_held_step(&mut self, world: &mut World, messages: u32) {
+        if messages > 0 {
+            self.exchange.held_steps += 1;
+        }
+        if self.exchange.held_steps > HELD_STEPS_MAX {
+            self.fail_for_endless(
+                world,
+                &format!("{} messages without a rest", thousands(self.exchange.messages)),
+            );
+        }
     }
 
     /// Starts to count the messages of a new instant. `operations` is the length of the history.

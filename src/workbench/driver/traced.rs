@@ -21,12 +21,14 @@ use super::stderr::Stderr;
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
 use crate::workbench::relay::hosts::Hosts;
 #[cfg(feature = "cli")]
 pub(crate) use crate::workbench::tracer::allow_clock_trap;
 use crate::workbench::tracer::{ClockTrap, FilterScope, Node, Reach, Tracer, sleeper};
+use crate::workbench::verdict::endless::STORM_LIMIT;
 use crate::workbench::verdict::lacks_responses;
 use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
@@ -138,6 +140,8 @@ pub(crate) fn run_with(
     world.waits_mut().outside_peers = test.tracer.sockets.outside_peers();
     world.waits_mut().crossing = test.tracer.sockets.crossing_note();
     world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
+    let result = result.and_then(|()| test.examine_exchange(world, &mut each_turn));
+    test.flood.explain_interruption(world);
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
     if test.tracer.uses_hardware_random {
@@ -321,6 +325,22 @@ impl Test<'_> {
 
     fn is_over(&self, world: &World) -> bool {
         world.is_over() && !self.flood.is_undecided(world)
+    }
+
+    /// Finds out whether an exchange of messages that has outlasted the test ever ends.
+    fn examine_exchange(
+        &mut self,
+        world: &mut World,
+        each_turn: &mut dyn FnMut(&World, Instant),
+    ) -> io::Result<()> {
+        if self.flood.outlasts_test(world) {
+            self.trap = ClockTrap::set();
+            let failure = world.run_after_test(|world| self.drive(world, each_turn));
+            self.trap.release();
+            world.waits_mut().flood =
+                failure?.filter(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT));
+        }
+        Ok(())
     }
 
     fn count_busy_time(&self, world: &mut World, until: Instant) {

@@ -116,6 +116,12 @@ impl Journal {
         }
     }
 
+    /// Returns a journal that keeps and logs nothing, and continues the numbers of this one.
+    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    pub(crate) fn without_record(&self) -> Self {
+        Self { clients: self.clients, servers: self.servers, ..Self::new(0, 0, Logging::default()) }
+    }
+
     /// The messages that were kept, in the order of their sending.
     pub fn entries(&self) -> &[Entry] {
         &self.entries

@@ -208,12 +208,14 @@ pub struct Network {
     nodes: usize,
     /// Number of messages on each link, including dropped messages. See [`link_index`](Self::link_index).
     sent: Vec<u64>,
+    /// Whether each link had a message that is no response.
+    has_calls: Vec<bool>,
     /// When the last message of each link would arrive without faults. Empty unless the latency is local.
     due: Vec<Instant>,
     /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
-    /// Whether new messages take a microsecond in place of a local latency. Other latencies always apply.
-    pub(crate) skips_local_latency: bool,
+    /// Whether new messages take a microsecond in place of their latency. They still overtake no earlier message.
+    pub(crate) skips_latency: bool,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,
     /// Active faults of links, except partitions.
@@ -229,9 +231,10 @@ impl Network {
             latency,
             nodes,
             sent: vec![0; links],
+            has_calls: vec![false; links],
             due: vec![Instant::START; if latency.spread == Distribution::Local { links } else { 0 }],
             last_due: Instant::START,
-            skips_local_latency: false,
+            skips_latency: false,
             cuts: vec![0; nodes * nodes],
             disturbances: Vec::new(),
         }
@@ -252,14 +255,16 @@ impl Network {
         self.sent[link] += 1;
 
         let mut latency = self.latency.quantile(decisions.uniform(Decision::Latency));
-        if let Some((now, due)) = now.zip(self.due.get_mut(link)) {
-            if self.skips_local_latency {
-                latency = Duration::from_micros(1);
-            }
-            *due = (now + latency).max(*due);
-            latency = *due - now;
-        }
         if let Some(now) = now {
+            if self.skips_latency {
+                // Only the local latency has the times of each link.
+                let earlier = self.due.get(link).copied().unwrap_or(self.last_due);
+                latency = (earlier - now).max(Duration::from_micros(1));
+            }
+            if let Some(due) = self.due.get_mut(link) {
+                *due = (now + latency).max(*due);
+                latency = *due - now;
+            }
             self.last_due = self.last_due.max(now + latency);
         }
 
@@ -287,6 +292,18 @@ impl Network {
     /// Whether a fault other than a partition is active.
     pub(crate) const fn is_disturbed(&self) -> bool {
         !self.disturbances.is_empty()
+    }
+
+    /// Notes that a node sends a message that is no response.
+    #[inline]
+    pub(crate) fn note_call(&mut self, node: usize, dest: Address) {
+        let link = self.link_index(Address::Node(node), dest);
+        self.has_calls[link] = true;
+    }
+
+    /// Whether a node has sent `dest` a message that is no response.
+    pub(crate) fn has_called(&self, node: usize, dest: Address) -> bool {
+        self.has_calls[self.link_index(Address::Node(node), dest)]
     }
 
     /// Whether a node has sent a message to another node.

@@ -97,7 +97,12 @@ impl<'a> Report<'a> {
 
     /// The messages of the wrong operations.
     pub(super) fn calls(&self) -> Vec<Calls> {
-        if self.cut_short.is_some() { Vec::new() } else { Calls::of_failure(self.world, self.results) }
+        let is_flooded = self.world.is_abandoned() && self.results.endless.is_some();
+        if self.cut_short.is_none() || is_flooded {
+            Calls::of_failure(self.world, self.results)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.

@@ -17,9 +17,9 @@ use crate::workbench::events::calls::Calls;
 use crate::workbench::events::files::{self, Fault, VERSION};
 use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::{millis, with_path};
+use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Lines;
 use crate::workbench::workload::mistake::Mistake;
 use crate::workbench::world::Failure;
@@ -105,8 +105,8 @@ pub(crate) struct Outcome {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) gap_of_last: Option<Gap>,
     /// For a grade, which adds up the tests of a task.
-    #[serde(skip_serializing_if = "Handling::is_empty")]
-    pub(crate) handling: Handling,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) shown: Option<Combined>,
 
     pub(crate) seed: Option<u64>,
     pub(crate) nodes: usize,

@@ -3,20 +3,41 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::Results;
 use super::calls::CallIndex;
 use super::calls::body::content;
-use crate::workbench::cluster::FailureKind;
+use super::{Reason, Results};
+use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::world::World;
 
 /// The name of the limit at which the cost of messages in virtual time can have kept a request from succeeding.
 pub(crate) const COST_LIMIT: &str = "messages before a response";
 
+/// The names of the limits for nodes that send without end: in reaction to messages, and in a loop.
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only the tracer and searches use it"))]
+pub(crate) const STORM_LIMIT: &str = "messages at one instant";
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only the tracer and searches use it"))]
+pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
+
 impl Results {
+    /// Adds a flood that has not ended the test. It makes a complete test unknown, and never hides an invalid one.
+    pub(super) fn add_flood(&mut self, world: &World, flood: &Failure) {
+        if self.verdict == Verdict::Invalid || world.is_abandoned() {
+            self.flood = Some(flood.reason.clone());
+        } else {
+            self.failure = Some(flood.clone());
+            self.reasons.insert(0, Reason::Ended(flood.verdict));
+            self.verdict = flood.verdict;
+        }
+        if self.verdict != Verdict::Invalid {
+            self.endless = self.busiest_open_operation(world, Some(flood));
+        }
+    }
+
     /// Finds the open operation that caused the most messages. Advises real time if that can help it to end.
     pub(super) fn find_endless_operation(&mut self, world: &World) {
-        self.endless = self.busiest_open_operation(world);
+        self.endless = self.busiest_open_operation(world, self.failure.as_ref());
 
         if self.failure.as_ref().is_none_or(|failure| failure.kind != FailureKind::Limit(COST_LIMIT)) {
             return;
@@ -29,8 +50,8 @@ impl Results {
         }
     }
 
-    fn busiest_open_operation(&self, world: &World) -> Option<usize> {
-        let failed_node = match &self.failure {
+    fn busiest_open_operation(&self, world: &World, failure: Option<&Failure>) -> Option<usize> {
+        let failed_node = match failure {
             Some(failure) if matches!(failure.kind, FailureKind::Limit(_) | FailureKind::UnreadInbox) => {
                 Some(failure.node)
             }

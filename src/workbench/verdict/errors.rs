@@ -80,8 +80,12 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     if !groups.is_empty() && !journal.is_complete() {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
-    let notes =
-        notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false, is_absorbed: false, messages: Vec::new() });
+    let notes = notes.into_iter().map(|sentence| ErrorLine {
+        sentence,
+        is_suspicious: false,
+        is_absorbed: false,
+        messages: Vec::new(),
+    });
     listed.iter().map(line).chain(notes).collect()
 }
 

@@ -35,7 +35,7 @@ impl Results {
         if main.is_some() && writer.lines.first(Kind::Finding).is_none() {
             writer.lines.make_first_main();
         }
-        writer.lines.add(Kind::Note, &self.logged.dropped);
+        writer.lines.add(Kind::Note, self.flood.iter().chain(&self.logged.dropped));
         writer.lines
     }
 
@@ -49,7 +49,7 @@ impl Results {
         writer.lines.add(Kind::Detail, &self.notes);
         writer.errors();
         writer.lines.add(Kind::Error, &self.logged.others);
-        writer.lines.add(Kind::Note, &self.logged.dropped);
+        writer.lines.add(Kind::Note, self.flood.iter().chain(&self.logged.dropped));
         writer.lines
     }
 
@@ -244,7 +244,11 @@ impl Writer<'_> {
                 Reason::Unread(_) => {
                     let remark = results.maelstrom_remark("it checks only the other nodes");
                     let sentences = results.unread.iter().map(|(node, f)| {
-                        format!("n{node} answered no final {f}, so its state was not checked{remark}")
+                        let failure = match results.refused_finals.get(node) {
+                            Some((_, code)) => format!("responded to its final {f} with error {}", code.0),
+                            None => format!("answered no final {f}"),
+                        };
+                        format!("n{node} {failure}, so its state was not checked{remark}")
                     });
                     self.lines.add(Kind::Detail, sentences);
                 }

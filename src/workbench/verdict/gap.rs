@@ -18,10 +18,13 @@ use crate::workbench::world::{Closing, ToClosed, World};
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
-/// The first words of three gaps, which identify them in a file.
+/// The first words of gaps, which identify them in a file.
 const WRONG_REFUSAL: &str = "wrong refusal: ";
 const LATE_RESPONSE: &str = "late response: ";
 const NEVER_HANDLED: &str = "never handled: ";
+const NEVER_INJECTED: &str = "never injected: ";
+const UNDECIDED: &str = "undecided: ";
+const ENDLESS: &str = "endless messages: ";
 
 /// The words that identify [`Gap::FewSeeds`] in a file.
 const SEEDS_RAN: &str = " seeds ran; run them all with: ";
@@ -75,6 +78,12 @@ pub(crate) enum Gap {
     Unobserved(String),
     /// The description of a type of request that some nodes have never handled.
     Unhandled(String),
+    /// A kind of fault that `--nemesis` names, and that no seed of a search had.
+    MissedFault(Fault),
+    /// The description of a seed that the checker could not decide.
+    Undecided(String),
+    /// The description of a seed in which nodes sent without end.
+    Endless(String),
     /// The sentence of a gap that another process has found.
     Recorded(String),
 }
@@ -144,6 +153,21 @@ impl Gap {
         (ran < needed).then(|| Self::FewSeeds { ran, needed, command: command() })
     }
 
+    /// Returns the gap of a seed that the checker could not decide. A wrong history is often the harder one to check.
+    pub(crate) fn of_undecided(seed: u64) -> Self {
+        Self::Undecided(format!(
+            "the checker reached a limit or lacked results in seed {seed}, which can hide a bug; use fewer clients, a lower \
+             rate or more keys"
+        ))
+    }
+
+    /// Returns the gap of a seed that ended because nodes sent without end.
+    pub(crate) fn of_endless(seed: u64) -> Self {
+        Self::Endless(format!(
+            "nodes sent without end in seed {seed}; look for a message that always causes another one"
+        ))
+    }
+
     /// Returns when several tests have the gap, and where a command prints it.
     const fn rule_and_place(&self) -> (Rule, Place) {
         match self {
@@ -166,9 +190,11 @@ impl Gap {
             | Self::UnknownSeeds
             | Self::FewSeeds { .. }
             | Self::Unhandled(_)
+            | Self::MissedFault(_)
             | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
             Self::Unobserved(_) => (Rule::AllTests, Place::Test),
             Self::WrongRefusal(_) | Self::LateResponse(_) => (Rule::AnyTest, Place::Test),
+            Self::Undecided(_) | Self::Endless(_) => (Rule::AnyTest, Place::LastLine),
         }
     }
 
@@ -176,7 +202,8 @@ impl Gap {
         self.rule_and_place().1
     }
 
-    const fn needs_one_test(&self) -> bool {
+    /// Whether no other test can disprove the gap.
+    pub(crate) const fn needs_one_test(&self) -> bool {
         matches!(self.rule_and_place().0, Rule::AnyTest)
     }
 
@@ -253,6 +280,15 @@ impl fmt::Display for Gap {
             Self::LateResponse(description) => write!(f, "{LATE_RESPONSE}{description}"),
             Self::Unobserved(effect) => write!(f, "{NEVER_OBSERVED}{effect}"),
             Self::Unhandled(description) => write!(f, "{NEVER_HANDLED}{description}"),
+            Self::MissedFault(fault) => {
+                write!(
+                    f,
+                    "{NEVER_INJECTED}{}; run more seeds, or name fewer faults in --nemesis",
+                    fault.name()
+                )
+            }
+            Self::Undecided(description) => write!(f, "{UNDECIDED}{description}"),
+            Self::Endless(description) => write!(f, "{ENDLESS}{description}"),
             Self::Recorded(sentence) => f.write_str(sentence),
         }
     }
@@ -266,6 +302,11 @@ impl From<String> for Gap {
             .or_else(|| after(LATE_RESPONSE).map(Self::LateResponse))
             .or_else(|| after(NEVER_OBSERVED).map(Self::Unobserved))
             .or_else(|| after(NEVER_HANDLED).map(Self::Unhandled))
+            .or_else(|| after(UNDECIDED).map(Self::Undecided))
+            .or_else(|| after(ENDLESS).map(Self::Endless))
+            .or_else(|| {
+                Fault::EVERY.iter().copied().map(Self::MissedFault).find(|gap| gap.to_string() == sentence)
+            })
             .or_else(|| parse_few_seeds(&sentence))
             .unwrap_or(Self::Recorded(sentence))
     }
@@ -340,13 +381,6 @@ impl Gaps {
         })
     }
 
-    /// Combines the gaps of a task so far with those of its next test, by the [`Rule`] of each gap.
-    pub(crate) fn add_test(&mut self, test: &Self, seed: u64, is_first: bool) {
-        self.retain(|gap| gap.needs_one_test() || test.contains(gap));
-        let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
-        self.extend(added.map(|gap| gap.in_seed(seed, None)));
-    }
-
     /// Returns the gaps that follow the tests of a task.
     pub(crate) fn after_tests(&self, is_terminal: bool) -> impl Iterator<Item = &Gap> {
         self.iter().filter(move |gap| match gap.place() {
@@ -354,6 +388,11 @@ impl Gaps {
             Place::Heading => !is_terminal,
             Place::Test | Place::LastLine | Place::Conclusion => false,
         })
+    }
+
+    /// Whether the last line of a pass has to mention the gaps. Only `is_strict` doubts a test of messenger's own nodes.
+    pub(crate) fn qualify_pass(&self, is_strict: bool) -> bool {
+        self.iter().any(|gap| is_strict || gap.to_string() != Gap::OwnNode.to_string())
     }
 
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&Gap) -> bool) {

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::gap::{Gap, Gaps};
+use super::gap::Gap;
+use super::reach::reached_nodes;
 use super::{affects, logged, recovery_time};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::list;
 use crate::workbench::world::{EndedRequest, RequestEnd, RequestsByType, World, is_served};
 
@@ -18,7 +20,9 @@ const NODES_MAX: usize = 10;
 /// What one test or several have shown about the types of requests at each node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Handling {
-    /// The type and the node of each request that succeeded or was refused.
+    /// The types that each node of one test has handled, with these nodes. A request is handled if it succeeds or is refused.
+    ///
+    /// All nodes run one program, so the seed can decide which of them fails.
     handled: BTreeSet<(String, usize)>,
     /// The type, the node and the error code of each other request, unless a fault explains it. A timeout has no code.
     failed: BTreeSet<(String, usize, Option<i64>)>,
@@ -41,8 +45,11 @@ impl Handling {
             let code = if let RequestEnd::Error(code) = request.end { Some(code.0) } else { None };
             (request.kind.to_owned(), request.node, code)
         };
+        let is_handled_by_all =
+            |kind| world.settings().node_numbers().all(|node| handled.contains(&(node, kind)));
+        let by_all = handled.iter().filter(|&&(_, kind)| is_handled_by_all(kind));
         Self {
-            handled: handled.iter().map(|&(node, kind)| (kind.to_owned(), node)).collect(),
+            handled: by_all.map(|&(node, kind)| (kind.to_owned(), node)).collect(),
             failed: failed.into_iter().map(entry).collect(),
         }
     }
@@ -58,14 +65,8 @@ impl Handling {
         self.handled.is_empty() && self.failed.is_empty()
     }
 
-    /// Replaces the gaps about types that nodes have never handled. `self` has to cover all tests so far.
-    pub(crate) fn update(&self, gaps: &mut Gaps) {
-        gaps.retain(|gap| !matches!(gap, Gap::Unhandled(_)));
-        gaps.extend(self.gaps());
-    }
-
     /// Returns a gap for each type that a node has never handled.
-    fn gaps(&self) -> Vec<Gap> {
+    pub(crate) fn gaps(&self) -> Vec<Gap> {
         let mut by_kind = BTreeMap::<&str, (BTreeSet<usize>, BTreeSet<Option<i64>>)>::new();
         for (kind, node, code) in &self.failed {
             let (nodes, codes) = by_kind.entry(kind).or_default();
@@ -95,11 +96,21 @@ struct Excuses<'a> {
     elected: Instant,
     /// The node and the time of each exception on stderr.
     exceptions: Vec<(usize, Instant)>,
+    /// Each fault, with the nodes that it can affect.
+    faults: Vec<(&'a Window, BTreeSet<usize>)>,
 }
 
 impl<'a> Excuses<'a> {
     fn of(world: &'a World) -> Self {
-        Self { world, elected: first_election(world), exceptions: logged::exceptions(world) }
+        // A partition that drops nothing changes nothing.
+        let faults =
+            world.faults().iter().filter(|window| window.fault != Fault::Partition || window.effect > 0);
+        Self {
+            world,
+            elected: first_election(world),
+            exceptions: logged::exceptions(world),
+            faults: faults.map(|window| (window, reached_nodes(world, &window.action))).collect(),
+        }
     }
 
     fn explain(&self, request: &EndedRequest) -> bool {
@@ -118,10 +129,7 @@ impl<'a> Excuses<'a> {
         }
 
         let recovery = recovery_time(self.world.settings());
-        // A partition does nothing to nodes that only call services.
-        let mut faults =
-            self.world.faults().iter().filter(|window| window.fault != Fault::Partition || window.effect > 0);
-        faults.any(|window| affects(window, interval, recovery))
+        self.faults.iter().any(|(window, nodes)| nodes.contains(&node) && affects(window, interval, recovery))
     }
 }
 
@@ -132,7 +140,7 @@ fn first_election(world: &World) -> Instant {
     else {
         return Instant::START;
     };
-    // An `assign` of `kafka` can succeed without a request.
+    // A follower can serve the `assign` of `kafka` by itself.
     let served = history.iter().filter(|other| is_served(other) && other.operation.f != "assign");
     served
         .map(|other| other.interval.completed)

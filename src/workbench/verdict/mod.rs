@@ -6,6 +6,8 @@ pub(crate) mod catalog;
 pub(crate) mod certain;
 #[cfg(all(unix, feature = "cli"))]
 mod chosen;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
+pub(crate) mod combined;
 pub(crate) mod effects;
 pub(crate) mod endless;
 mod errors;
@@ -28,6 +30,8 @@ pub(crate) mod main_finding;
 mod observed;
 mod order;
 pub(crate) mod purpose;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
+mod reach;
 mod reason;
 pub(crate) mod requirement;
 pub(crate) mod silence;
@@ -45,7 +49,8 @@ use self::errors::ErrorLine;
 use self::gap::Gap;
 use self::limits::Excess;
 use self::logged::Logged;
-pub(crate) use self::observed::{Observations, unobserved_effect};
+use self::observed::Observations;
+pub(crate) use self::observed::unobserved_effect;
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
@@ -127,6 +132,10 @@ pub struct Results {
     pub(crate) unmet_operations: Vec<usize>,
     /// The request that never ended, as an index into the history.
     pub(crate) endless: Option<usize>,
+    /// A flood that is not the reason for the verdict, as a sentence.
+    flood: Option<String>,
+    /// For each node in `unread` that responded with an error, its last such operation and the code.
+    refused_finals: BTreeMap<usize, (usize, ErrorCode)>,
     /// Nodes that served no request after the faults, as sentences.
     stuck: Vec<String>,
     /// Whether a node has served any request of the history.
@@ -570,6 +579,8 @@ impl Results {
             reasons: Vec::new(),
             unmet_operations: Vec::new(),
             endless: None,
+            flood: None,
+            refused_finals: refused_finals(world),
             has_served: faults::has_served(world),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
@@ -592,6 +603,9 @@ impl Results {
             results.judge_incomplete(world);
         } else if !results.judge_before_limit(world) {
             results.judge(world, verdict, purpose);
+        }
+        if let Some(flood) = &world.waits().flood {
+            results.add_flood(world, flood);
         }
         results.demote_unrelated_error();
         results
@@ -640,11 +654,18 @@ impl Results {
         why::find_causes(world, self.call_index(world), symptoms, &self.names)
     }
 
+    /// The final operation whose error is the reason for the verdict, as an index into the history.
+    pub(crate) fn refused_final(&self) -> Option<usize> {
+        let (operation, _) = self.refused_finals.values().next()?;
+        matches!(self.main_reason(), Some(Reason::Unread(_))).then_some(*operation)
+    }
+
     /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that
-    /// never got their response, and operations that the checker found.
+    /// never got their response, a final read that got an error, and operations that the checker found.
     pub fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         let mut offending = Vec::from_iter(self.endless);
         offending.extend(self.silent.iter().filter_map(|node| node.first_timeout(history)));
+        offending.extend(self.refused_final());
         offending.extend(self.finding.offending(history));
 
         let mut seen = BTreeSet::new();
@@ -716,11 +737,24 @@ fn unread_nodes(world: &World) -> Vec<(usize, &'static str)> {
     unread
 }
 
+/// See [`Results::refused_finals`].
+fn refused_finals(world: &World) -> BTreeMap<usize, (usize, ErrorCode)> {
+    let last_error = |node| {
+        world.history().iter().enumerate().rev().find_map(|(index, invocation)| match invocation.error {
+            Some(ErrorKind::Code(code)) if invocation.is_final && invocation.node == node => {
+                Some((index, code))
+            }
+            _ => None,
+        })
+    };
+    unread_nodes(world).into_iter().filter_map(|(node, _)| Some((node, last_error(node)?))).collect()
+}
+
 impl SilentNode {
     /// Returns `None` if the last operation of the node did not time out.
     fn find(node: usize, history: &[Invocation]) -> Option<Self> {
         let newest_first =
-            history.iter().rev().filter(|invocation| invocation.node == node && invocation.was_sent());
+            history.iter().rev().filter(|invocation| invocation.node == node && !invocation.is_local);
         let timeouts: Vec<_> = newest_first
             .take_while(|invocation| matches!(invocation.outcome, Outcome::Silence { .. }))
             .collect();

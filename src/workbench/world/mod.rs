@@ -60,6 +60,8 @@ pub struct World {
     starved: BTreeSet<usize>,
     waits: Waits,
     is_recorded: bool,
+    /// Whether the nodes run on after the test, without their clients.
+    is_after_test: bool,
     early_end: Option<EarlyEnd>,
     /// See [`abandon`](Self::abandon).
     is_abandoned: Arc<AtomicBool>,
@@ -98,6 +100,7 @@ impl World {
             starved: BTreeSet::new(),
             waits: Waits::default(),
             is_recorded: false,
+            is_after_test: false,
             early_end: None,
             is_abandoned: Arc::default(),
         })
@@ -179,6 +182,11 @@ impl World {
         self.cluster.network.has_central_node()
     }
 
+    /// Whether a node has sent `dest` a message that is no response.
+    pub(crate) fn has_called(&self, node: usize, dest: Address) -> bool {
+        self.cluster.network.has_called(node, dest)
+    }
+
     pub(crate) fn has_calls_to_services(&self) -> bool {
         self.cluster.network.has_calls_to_services()
     }
@@ -228,8 +236,10 @@ impl World {
 
     /// Handles a line that a node wrote.
     pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
-        let Self { cluster, clients, .. } = self;
-        cluster.handle_line(now, node, line, |cluster, message| clients.handle_message(cluster, message));
+        let Self { cluster, clients, is_after_test, .. } = self;
+        cluster.handle_line(now, node, line, |cluster, message| {
+            if *is_after_test { Ok(()) } else { clients.handle_message(cluster, message) }
+        });
     }
 
     /// When to call [`handle_timeout`](Self::handle_timeout).
@@ -239,9 +249,40 @@ impl World {
 
     /// Handles the events that are due.
     pub fn handle_timeout(&mut self, now: Instant) {
-        let Self { cluster, clients, .. } = self;
-        cluster.handle_timeout(now, |cluster, event| clients.handle_event(cluster, event));
-        self.check_early_end();
+        let Self { cluster, clients, is_after_test, .. } = self;
+        cluster.handle_timeout(now, |cluster, event| {
+            if !*is_after_test {
+                clients.handle_event(cluster, event);
+            }
+        });
+        if !self.is_after_test {
+            self.check_early_end();
+        }
+    }
+
+    /// Lets a driver `run` the nodes on after a complete test, whose records stay as they are. Returns a failure of that time.
+    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    pub(crate) fn run_after_test(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> io::Result<()>,
+    ) -> io::Result<Option<Failure>> {
+        use std::mem::{replace, take};
+
+        let (now, unrecorded) = (self.now(), self.journal().without_record());
+        let journal = replace(&mut self.cluster.journal, unrecorded);
+        let records =
+            (take(&mut self.cluster.protocol_errors), take(&mut self.polling), take(&mut self.waits));
+
+        self.is_after_test = true;
+        let result = run(self);
+        self.is_after_test = false;
+
+        let reaches_machine = self.waits.reaches_machine;
+        (self.cluster.now, self.cluster.journal) = (now, journal);
+        (self.cluster.protocol_errors, self.polling, self.waits) = records;
+        self.waits.reaches_machine |= reaches_machine;
+        let failure = self.cluster.failure.take().map(|failure| Failure { at: now, ..failure });
+        result.map(|()| failure)
     }
 
     /// Whether the test is over.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 
 use crate::time::{Duration, Instant};
+use crate::workbench::cluster::Failure;
 
 /// See the [module](self).
 #[derive(Debug, Default)]
@@ -28,6 +29,8 @@ pub(crate) struct Waits {
     pub(crate) crossing: Option<String>,
     /// What nodes have changed outside their data folders under a name with a process id.
     pub(crate) files_named_by_ids: BTreeSet<PathBuf>,
+    /// A flood of messages that has not ended the test: it was found after the test, or the test was interrupted.
+    pub(crate) flood: Option<Failure>,
     /// The latest stalls of a test in real time, in the order of their ends.
     pub(crate) stalls: VecDeque<Stall>,
 }

@@ -125,3 +125,38 @@ fn one_test_or_shard_that_handles_a_type_is_enough() {
         stdout(root, &format!("merge {files}"), "--strict", 0);
     }
 }
+
+#[test]
+fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
+    let root = &numbered_folder();
+    // The first test starts two nodes. In it, n1 ignores `add`, and in the second one n0.
+    let node = NODE
+        .replace("me == 'n1' and sys.argv[2:]", "sys.argv[2:]")
+        .replace("code = 'none' if left else 'ok'", "code = 'none' if (me == 'n1') == (left > 0) else 'ok'")
+        .replace("and me == 'n1' and code", "and code");
+    let Some(()) = python(&root.join("node.py"), &node) else { return };
+    write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
+    fs::write(root.join("starts"), "\n\n").unwrap();
+
+    let output = stdout(root, &format!("grade suite.toml {BIN} ok starts"), "--strict", 2);
+    assert!(output.contains("never handled: add at n0 and n1"), "{output}");
+    assert!(output.ends_with("1 of 1 passed; not verified: 1 task\n"), "{output}");
+}
+
+#[test]
+fn a_fault_excuses_only_nodes_that_can_wait_for_it() {
+    let Some(root) = &prepare() else { return };
+    let run = |fault: &str, status| {
+        // With a read, n1 calls n0.
+        let operations = json!([
+            {"at": "0s", "worker": 1, "f": "read"},
+            {"at": "0.1s", "worker": 0, "f": "add", "value": 1},
+            {"at": "1s", "worker": 1, "f": "add", "value": 2},
+        ]);
+        let plan = json!({"workload": "g-counter", "nodes": 3, "time_limit": "2s", "faults": [fault], "operations": operations});
+        fs::write(root.join("a.json"), plan.to_string()).unwrap();
+        stdout(root, &format!("test --plan a.json {BIN} none"), "--strict", status)
+    };
+    run("pause n0 at 0.9s for 0.5s", 0);
+    assert!(run("pause n2 at 0.9s for 0.5s", 2).contains(GAP));
+}

@@ -44,7 +44,9 @@ pub(super) fn follow(entries: &mut Vec<Entry>, given: &Given<'_>) -> io::Result<
             return Ok(None);
         }
         let flag = recorded.unwrap_or_default();
-        return Err(invalid(format!("no task is selected: the last test here used {flag}; pass -w or --task")));
+        return Err(invalid(format!(
+            "no task is selected: the last test here used {flag}; pass -w or --task"
+        )));
     };
 
     entries.insert(index, key.with_value(Value::Text(task.to_owned())));

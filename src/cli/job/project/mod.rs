@@ -21,7 +21,6 @@ use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
 use crate::cli::print::screen::Screen;
-use crate::cli::print::text::Text;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite};

@@ -80,7 +80,8 @@ fn wrong_operations(world: &World, results: &Results) -> Vec<usize> {
     let history = world.history();
     let has_failed = |invocation: &Invocation| invocation.answer().is_none();
     match results.main_reason() {
-        Some(Reason::Ended(_)) => Vec::from_iter(results.endless),
+        Some(Reason::Ended(_)) | None => Vec::from_iter(results.endless),
+        Some(Reason::Unread(_)) => Vec::from_iter(results.refused_final()),
         _ if results.verdict != Verdict::Invalid => Vec::new(),
         Some(Reason::Anomaly | Reason::Unresponsive) => {
             operations_of_anomaly(world, results).unwrap_or_default()

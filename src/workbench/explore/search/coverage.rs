@@ -56,17 +56,15 @@ impl Coverage {
 
     fn of_injected(findings: &Findings) -> Self {
         let effects = &findings.effects;
-        let was_injected = |fault: Fault| findings.faults.contains_key(fault.name());
-        // A power loss is also a kill.
-        let has_killed = Fault::EVERY.iter().any(|&fault| fault.kills() && was_injected(fault));
+        let was_injected = |fault: Fault| findings.combined.has_injected(fault);
 
         let mut coverage = Self {
             has_calls_to_services: effects.has_calls_to_services,
-            has_injected: !findings.faults.is_empty(),
+            has_injected: !findings.combined.faults.is_empty(),
             ..Self::default()
         };
         for &kind in Fault::EVERY {
-            if effects.faults.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
+            if effects.faults.contains(kind.name()) || (kind == Fault::Kill && was_injected(kind)) {
                 coverage.tried.push(kind);
             } else if was_injected(kind) {
                 coverage.ineffective.push(kind);

@@ -12,8 +12,8 @@ use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
-use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::handling::Handling;
+use crate::workbench::verdict::combined::{Combined, add_counts};
+use crate::workbench::verdict::gap::Gaps;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -27,8 +27,8 @@ pub(crate) struct Findings {
     #[serde(flatten)]
     pub(crate) unknown: UnknownSeeds,
     pub(crate) messages: u64,
-    /// The number of injected faults of each kind.
-    pub(crate) faults: BTreeMap<String, usize>,
+    #[serde(flatten)]
+    pub(crate) combined: Combined,
     /// The counts for each text of `sometimes!`.
     pub(crate) sometimes: BTreeMap<String, Sometimes>,
     /// Older summaries lack this field.
@@ -49,15 +49,6 @@ pub(crate) struct Findings {
     /// Whether the check of refusals has reached its limit in any seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_unchecked_refusals: bool,
-    /// For each [effect](Tried::unobserved), the number of seeds that have not shown it.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    unobserved: BTreeMap<String, usize>,
-    /// The effects that a seed has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    observed: Option<BTreeSet<String>>,
-    /// Older summaries lack this field.
-    #[serde(default, skip_serializing_if = "Handling::is_empty")]
-    handling: Handling,
     /// For each type of request of a workload program, the number of checked responses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) steps: BTreeMap<String, usize>,
@@ -120,20 +111,20 @@ pub(crate) struct Sometimes {
 }
 
 impl Findings {
-    /// Adds the counts of a seed. Its failure, or its reason to be unknown, is added separately.
-    pub(super) fn add_counts(&mut self, tried: &Tried) {
+    /// Adds a seed, and what it has `shown`. Its failure, or its reason to be unknown, is added separately.
+    pub(super) fn add_seed(&mut self, tried: &Tried, shown: Combined) {
         self.seeds += 1;
         self.messages += tried.messages;
         self.without_clients += usize::from(tried.settings.workers < tried.settings.nodes);
         self.simulated += Duration::from(tried.simulated);
 
         self.effects.add(Effects::of(tried));
-        for effect in &tried.unobserved {
-            add_count(&mut self.unobserved, effect.clone(), 1);
-        }
-        for (&fault, &count) in &tried.faults {
-            add_count(&mut self.faults, fault.to_owned(), count);
-        }
+        self.combine(Combined {
+            faults: tried.faults.iter().map(|(&fault, &count)| (fault.to_owned(), count)).collect(),
+            // The search prints these counts, so they are those of the notes in its reports.
+            unobserved: tried.unobserved.iter().map(|effect| (effect.clone(), 1)).collect(),
+            ..shown
+        });
         for (text, &occurred) in &tried.sometimes {
             self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
         }
@@ -141,23 +132,15 @@ impl Findings {
 
     /// Adds the checked responses and the unsent requests of a workload program.
     pub(super) fn add_requests(&mut self, history: &[Invocation]) {
-        add_all(&mut self.steps, count_successes(history));
-        add_all(&mut self.unsent, count_unsent(history));
+        add_counts(&mut self.steps, count_successes(history));
+        add_counts(&mut self.unsent, count_unsent(history));
     }
 
-    /// Adds effects that a seed has shown. Each effect that seeds have missed, and none has shown, is a gap.
-    pub(super) fn add_observed(&mut self, effects: impl IntoIterator<Item = String>) {
-        let observed = self.observed.get_or_insert_default();
-        observed.extend(effects);
-        self.gaps.retain(|gap| !matches!(gap, Gap::Unobserved(_)));
-        let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
-        self.gaps.extend(missing.cloned().map(Gap::Unobserved));
-    }
-
-    /// Adds the requests of a seed or a shard. Each type that a node has handled in no seed is a gap.
-    pub(super) fn add_handling(&mut self, handling: Handling) {
-        self.handling.add(handling);
-        self.handling.update(&mut self.gaps);
+    /// Adds what a seed or a shard has shown, and updates the gaps.
+    fn combine(&mut self, shown: Combined) {
+        self.combined.add(shown);
+        self.combined.update(&mut self.gaps);
+        self.gaps.extend(self.unknown.gaps());
     }
 
     /// Adds a saved plan that has failed, as a failed seed.
@@ -168,7 +151,7 @@ impl Findings {
         signature: &str,
         references: References,
     ) {
-        self.add_counts(tried);
+        self.add_seed(tried, Combined::default());
         self.failures.add(signature, tried.seed);
         self.failures.set_references(signature, references);
         self.saved_failures.insert((file.to_owned(), signature.to_owned(), tried.seed));
@@ -190,21 +173,12 @@ impl Findings {
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
         self.has_unchecked_refusals |= shard.has_unchecked_refusals;
         self.effects.add(shard.effects);
-        add_all(&mut self.steps, shard.steps);
-        add_all(&mut self.unsent, shard.unsent);
+        add_counts(&mut self.steps, shard.steps);
+        add_counts(&mut self.unsent, shard.unsent);
         self.gaps.extend(shard.gaps);
-        self.add_handling(shard.handling);
-        for (effect, seeds) in shard.unobserved {
-            add_count(&mut self.unobserved, effect, seeds);
-        }
-        if let Some(observed) = shard.observed {
-            self.add_observed(observed);
-        }
+        self.combine(shard.combined);
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);
-        for (fault, count) in shard.faults {
-            add_count(&mut self.faults, fault, count);
-        }
         for (text, sometimes) in shard.sometimes {
             self.add_sometimes(text, sometimes);
         }
@@ -212,7 +186,7 @@ impl Findings {
 
     /// Returns the effects that most seeds have not shown, each with the number of these seeds.
     pub(crate) fn unobserved(&self) -> impl Iterator<Item = (&String, &usize)> {
-        self.unobserved.iter().filter(|&(_, &seeds)| seeds > self.seeds / 2)
+        self.combined.unobserved.iter().filter(|&(_, &seeds)| seeds > self.seeds / 2)
     }
 
     pub(super) fn add_outside_peers(&mut self, peers: impl IntoIterator<Item = String>) {
@@ -243,15 +217,4 @@ impl Findings {
             _ => Verdict::Unknown,
         }
     }
-}
-
-fn add_all(counts: &mut BTreeMap<String, usize>, added: BTreeMap<impl Into<String>, usize>) {
-    for (key, count) in added {
-        add_count(counts, key.into(), count);
-    }
-}
-
-fn add_count(counts: &mut BTreeMap<String, usize>, key: String, count: usize) {
-    let sum = counts.entry(key).or_default();
-    *sum = sum.saturating_add(count);
 }

@@ -55,9 +55,8 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::verdict::Observations;
+use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::handling::Handling;
 use crate::workbench::workload::properties;
 use crate::workbench::world::plan::Plan;
 
@@ -292,18 +291,12 @@ impl<'a, O: Observer> Search<'a, O> {
             is_new_unknown || refusal.is_some() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
-        let observed = Observations::of(run.world.history(), plan.workload).observed;
-        let handling = Handling::of(&run.world);
+        let shown = Combined::of_test(&run.world, plan);
 
         let mut state = self.state();
-        state.findings.add_counts(&tried);
-        state.findings.add_handling(handling);
+        state.findings.add_seed(&tried, shown);
         if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
-        }
-        // A reduced plan has only what its failure needs, so a missing effect is no gap.
-        if !plan.may_be_reduced() {
-            state.findings.add_observed(observed);
         }
         state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;

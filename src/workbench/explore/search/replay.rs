@@ -9,6 +9,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::text::format::counted;
+use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
@@ -25,6 +26,8 @@ pub(crate) struct Replay {
     shown: (Rank, u64),
     passed: usize,
     unknown: usize,
+    /// The first seed that the checker could not decide.
+    undecided: Option<u64>,
     seed_counts: SeedCounts,
     /// The requests of all seeds.
     pub(crate) handling: Handling,
@@ -63,6 +66,7 @@ impl Replay {
             shown: (Rank::Undecided, 0),
             passed: 0,
             unknown: 0,
+            undecided: None,
             seed_counts,
             handling: Handling::NONE,
         });
@@ -76,6 +80,9 @@ impl Replay {
             replay.shown = replay.shown.min((rank, offset));
             replay.passed += usize::from(rank != Rank::Undecided);
             replay.unknown += usize::from(rank == Rank::Undecided);
+            if run.results.reasons == [Reason::Undecided] {
+                replay.undecided = replay.undecided.into_iter().chain([seeded.settings.seed]).min();
+            }
             replay.handling.add(handling);
             rank == Rank::Failed
         };
@@ -94,6 +101,7 @@ impl Replay {
         shown: (Rank::Failed, 0),
         passed: 0,
         unknown: 0,
+        undecided: None,
         seed_counts: SeedCounts { needed: 1, tried: 0, failed: 0 },
         handling: Handling::NONE,
     };
@@ -103,9 +111,11 @@ impl Replay {
         plan.with_later_seed(self.shown.1)
     }
 
-    /// Returns the gap of a pass for which most seeds were unknown.
+    /// Returns the gap of a pass for which most seeds were unknown, or the checker could not decide one.
     pub(crate) fn gap(&self) -> Option<Gap> {
-        (self.unknown > self.passed).then_some(Gap::UnknownSeeds)
+        (self.unknown > self.passed)
+            .then_some(Gap::UnknownSeeds)
+            .or_else(|| self.undecided.map(Gap::of_undecided))
     }
 
     pub(crate) fn has_failed(&self) -> bool {

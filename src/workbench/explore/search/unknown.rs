@@ -9,11 +9,17 @@ use super::references::References;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::explore::signature::Signature;
+use crate::workbench::verdict::endless::{LOOP_LIMIT, STORM_LIMIT};
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
 /// Maximum reasons that get a report. Seeds with further reasons are only counted.
 const GROUPS_MAX: usize = 10;
+
+/// The [`cause`] of seeds that the checker could not decide, and the start of that of a limit.
+const UNDECIDED: &str = "undecided";
+const LIMIT: &str = "limit: ";
 
 /// The seeds whose verdict is unknown.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -54,6 +60,15 @@ pub(crate) struct UnknownGroup {
 impl UnknownGroup {
     fn ends_search(&self) -> bool {
         self.cause == Some(Signature::Failure(&FailureKind::OutsidePeer).to_string())
+    }
+
+    /// Returns a gap if a bug is a likely cause, so that the valid seeds do not make up for these.
+    fn gap(&self) -> Option<Gap> {
+        let cause = self.cause.as_deref()?;
+        match cause.strip_prefix(LIMIT) {
+            Some(STORM_LIMIT | LOOP_LIMIT) => Some(Gap::of_endless(self.seed)),
+            _ => (cause == UNDECIDED).then(|| Gap::of_undecided(self.seed)),
+        }
     }
 
     fn has_cause_of(&self, other: &Self) -> bool {
@@ -129,7 +144,7 @@ impl UnknownSeeds {
             return false;
         }
 
-        let has_room = self.groups.len() < GROUPS_MAX || added.ends_search();
+        let has_room = self.groups.len() < GROUPS_MAX || added.ends_search() || added.gap().is_some();
         if has_room {
             self.groups.push(added);
         }
@@ -150,6 +165,10 @@ impl UnknownSeeds {
             group.references = references;
             group.latency = latency;
         }
+    }
+
+    pub(super) fn gaps(&self) -> impl Iterator<Item = Gap> {
+        self.groups.iter().filter_map(UnknownGroup::gap)
     }
 
     /// The groups, the largest first.
@@ -209,14 +228,14 @@ fn cause(results: &Results) -> String {
     let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
     match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
         Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
-            Some(FailureKind::Limit(name)) => format!("limit: {name}"),
+            Some(FailureKind::Limit(name)) => format!("{LIMIT}{name}"),
             kind => kind.map(|kind| Signature::Failure(kind).to_string()).unwrap_or_default(),
         },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
         Some(Reason::Unread(kind)) => format!("no final {kind}"),
         Some(Reason::UnreadKeys(_)) => "unread keys".to_owned(),
         Some(Reason::NotObserved(kind)) => format!("no successful {kind}"),
-        Some(Reason::Undecided) => "undecided".to_owned(),
+        Some(Reason::Undecided) => UNDECIDED.to_owned(),
         Some(Reason::NothingChecked) => "nothing checked".to_owned(),
         Some(Reason::CutPlan) => "cut plan".to_owned(),
         Some(Reason::RealTime) => "wait in real time".to_owned(),
@@ -299,6 +318,10 @@ mod tests {
             assert_eq!(unknown.add_seed(0, "x".repeat(length), String::new()), length <= GROUPS_MAX);
         }
         assert_eq!(unknown.unlisted(), 2);
+
+        assert_eq!(unknown.gaps().count(), 0);
+        assert!(unknown.add_seed(7, UNDECIDED.to_owned(), String::new()), "a gap always has room");
+        assert_eq!(unknown.gaps().collect::<Vec<_>>(), [Gap::of_undecided(7)]);
     }
 
     #[test]

@@ -1,0 +1,130 @@
+//! Combines the gaps of several tests of one program: those of a task, a grade, a search or its shards.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::gap::{Gap, Gaps};
+use super::handling::Handling;
+use super::observed::Observations;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
+
+/// What one test or several have shown. The serialized fields are those of `explore --summary`, where older files lack some.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Combined {
+    /// The number of injected faults of each kind.
+    pub(crate) faults: BTreeMap<String, usize>,
+    /// For each effect, the number of tests that have not shown it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unobserved: BTreeMap<String, usize>,
+    /// The effects that a test has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) observed: Option<BTreeSet<String>>,
+    #[serde(default, skip_serializing_if = "Handling::is_empty")]
+    pub(crate) handling: Handling,
+}
+
+impl Combined {
+    pub(crate) fn of_test(world: &World, plan: &Plan) -> Self {
+        let mut faults = BTreeMap::new();
+        add_counts(&mut faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
+        let Observations { observed, missing, .. } = Observations::of(world.history(), world.workload());
+        Self {
+            faults,
+            unobserved: missing.into_iter().map(|effect| (effect, 1)).collect(),
+            // A reduced plan has only what its failure needs.
+            observed: (!plan.may_be_reduced()).then(|| observed.into_iter().collect()),
+            handling: Handling::of(world),
+        }
+    }
+
+    /// Adds further tests.
+    pub(crate) fn add(&mut self, other: Self) {
+        add_counts(&mut self.faults, other.faults);
+        add_counts(&mut self.unobserved, other.unobserved);
+        if let Some(observed) = other.observed {
+            self.observed.get_or_insert_default().extend(observed);
+        }
+        self.handling.add(other.handling);
+    }
+
+    /// Replaces the gaps that a further test can disprove. `self` has to cover all tests so far.
+    pub(crate) fn update(&self, gaps: &mut Gaps) {
+        gaps.retain(|gap| match gap {
+            Gap::Unobserved(_) => self.observed.is_none(),
+            Gap::Unhandled(_) => false,
+            Gap::MissedFault(fault) => !self.has_injected(*fault),
+            _ => true,
+        });
+        if let Some(observed) = &self.observed {
+            let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
+            gaps.extend(missing.cloned().map(Gap::Unobserved));
+        }
+        gaps.extend(self.handling.gaps());
+    }
+
+    /// Whether a test had this kind of fault. A power loss is also a kill.
+    pub(crate) fn has_injected(&self, kind: Fault) -> bool {
+        let counts = |fault: &&Fault| **fault == kind || (kind == Fault::Kill && fault.kills());
+        Fault::EVERY.iter().filter(counts).any(|fault| self.faults.contains_key(fault.name()))
+    }
+}
+
+impl Gaps {
+    /// Combines the gaps of a task so far with those of its next test.
+    ///
+    /// A gap stays only if each test has it, unless it is something that a node did.
+    pub(crate) fn add_test(&mut self, test: &Self, seed: u64, is_first: bool) {
+        self.retain(|gap| gap.needs_one_test() || test.contains(gap));
+        let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
+        self.extend(added.map(|gap| gap.in_seed(seed, None)));
+    }
+}
+
+/// The sums saturate, because the numbers can come from a file.
+pub(crate) fn add_counts(
+    counts: &mut BTreeMap<String, usize>,
+    added: impl IntoIterator<Item = (impl Into<String>, usize)>,
+) {
+    for (key, count) in added {
+        let sum = counts.entry(key.into()).or_default();
+        *sum = sum.saturating_add(count);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn gaps_after(tests: &[serde_json::Value], first: &[Gap]) -> Vec<String> {
+        let (mut combined, mut gaps) = (Combined::default(), Gaps::default());
+        gaps.extend(first.iter().cloned());
+        for test in tests {
+            combined.add(serde_json::from_value(test.clone()).unwrap());
+            combined.update(&mut gaps);
+        }
+        gaps.iter().map(Gap::to_string).collect()
+    }
+
+    #[test]
+    fn only_a_test_that_shows_an_effect_disproves_its_gap() {
+        let misses = json!({"faults": {}, "unobserved": {"a write": 1}, "observed": []});
+        let cannot_show = json!({"faults": {}, "observed": []});
+        let shows = json!({"faults": {}, "observed": ["a write"]});
+        assert_eq!(gaps_after(&[misses.clone(), cannot_show], &[]), ["never observed: a write"]);
+        assert!(gaps_after(&[shows, misses], &[]).is_empty());
+    }
+
+    #[test]
+    fn a_named_fault_is_a_gap_until_a_test_has_it() {
+        let named = [Gap::MissedFault(Fault::Kill)];
+        let test = |fault: &str| json!({"faults": {fault: 1}});
+        let sentences = gaps_after(&[test("partition")], &named);
+        assert_eq!(Gap::from(sentences[0].clone()), named[0]);
+        assert!(gaps_after(&[test("partition"), test("power-loss")], &named).is_empty());
+    }
+}

@@ -1,0 +1,79 @@
+//! Nodes that forward known values are named in each language and with each latency. Timers stay valid.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::gaps::stdout;
+use crate::support::{installed, numbered_folder, python};
+
+const ENDLESS: &str = "nodes send without end";
+
+/// A broadcast in a ring. The argument says when a node sends: `known` for each value that it gets, `timer` each 2 ms.
+/// With `loses`, it forwards known values and n0 reads nothing.
+const RING: &str = "
+import json, sys, threading, time
+values, lock, mode = set(), threading.Lock(), sys.argv[1]
+def send(dest, **body):
+    with lock: print(json.dumps(dict(src=me, dest=dest, body=body)), flush=True)
+def gossip():
+    while True:
+        time.sleep(0.002)
+        send(successor, type='gossip', values=sorted(values))
+for line in sys.stdin:
+    message = json.loads(line)
+    me, body, fields = message['dest'], message['body'], {}
+    if body['type'] == 'init':
+        successor = (body['node_ids'] * 2)[body['node_ids'].index(me) + 1]
+        if mode == 'timer': threading.Thread(target=gossip, daemon=True).start()
+    elif body['type'] == 'read':
+        fields['messages'] = [] if (mode, me) == ('loses', 'n0') else sorted(values)
+    elif body['type'] != 'topology':
+        new = body['values'] if 'values' in body else [body['message']]
+        values.update(new)
+        if mode != 'timer': send(successor, type='gossip', values=new)
+    if 'msg_id' in body: send(message['src'], type=body['type'] + '_ok', in_reply_to=body['msg_id'], **fields)
+";
+
+const SHORT: &str = "-w broadcast --node-count 3 --time-limit 1 --rate 6 --sim --bin ./ring.py";
+
+fn prepare() -> Option<PathBuf> {
+    let root = numbered_folder();
+    python(&root.join("ring.py"), RING).map(|()| root)
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_ring_with_a_latency_is_named_after_its_test_and_hides_no_lost_value() {
+    let Some(root) = &prepare() else { return };
+    let test = format!("test --seed 1 --latency 50 {SHORT}");
+    assert!(stdout(root, &format!("{test} -- known"), "", 2).contains(ENDLESS));
+
+    let output = stdout(root, &format!("{test} -- loses"), "", 1);
+    assert!(output.contains("lost value") && output.contains(ENDLESS), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_timer_with_the_period_of_the_latency_is_valid() {
+    let Some(root) = &prepare() else { return };
+    stdout(root, &format!("test --seed 1 --latency 2 {SHORT} -- timer"), "--strict", 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn forwarding_in_go_is_named_also_while_requests_are_open() {
+    let (root, Some(_)) = (&numbered_folder(), installed(&["go"])) else { return };
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/nodes/traced/forwards.go");
+    assert!(
+        Command::new("go")
+            .args(["build", "-o", "node", source])
+            .current_dir(root)
+            .status()
+            .unwrap()
+            .success()
+    );
+    for mode in ["one-way", "calls"] {
+        let output = stdout(root, &format!("test --task 3b --sim --bin ./node -- {mode}"), "", 2);
+        assert!(output.contains(ENDLESS) && output.contains("\"broadcast\""), "{output}");
+    }
+}
