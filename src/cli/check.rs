@@ -11,6 +11,7 @@ use clap::Args;
 use crate::args::whole_number;
 use crate::cli::job::options::{Named, workloads};
 use crate::cli::job::result_files::protect_report;
+use crate::cli::print::progress::with_lines;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_summary, full_lines, meaning};
@@ -20,8 +21,8 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
 use crate::workbench::history::{Invocation, Names};
-use crate::workbench::history_file::{self, Limits, Recorded};
-use crate::workbench::text::format::with_path;
+use crate::workbench::history_file::{self, Limits, Recorded, Values};
+use crate::workbench::text::format::{thousands, with_path};
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::properties::Initial;
@@ -30,6 +31,7 @@ use crate::workbench::{program, report};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(super) struct CheckArgs {
     /// Workload of the history, or the path of your own workload program, such as ./model.py
     #[arg(short, long, value_parser = workloads(&workload::ALL))]
@@ -44,6 +46,9 @@ pub(super) struct CheckArgs {
     consistency_models: std::vec::Vec<Model>,
     #[command(flatten)]
     initial: InitialArgs,
+    /// Read each value as a pair of a key and a value, as jepsen.independent writes it
+    #[arg(long)]
+    independent: bool,
     /// Write the history to stdout in Jepsen's EDN instead of checking it
     #[arg(long, conflicts_with = "json")]
     edn: bool,
@@ -118,7 +123,8 @@ struct Checked {
 pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let settings = settings(args)?;
     let file = text_file::open(&args.file).map_err(with_path(&args.file))?;
-    let recorded = history_file::read_all(file, args.workload.0, Limits::default())
+    let values = if args.independent { Values::Independent } else { Values::Any };
+    let recorded = history_file::read_values(file, args.workload.0, Limits::default(), values)
         .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
     if args.edn {
         print_edn(recorded, args.workload.0)?;
@@ -132,10 +138,19 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         fs::create_dir_all(folder).map_err(with_path(folder)).map_err(with_flag("--report"))?;
     }
 
-    let Recorded { mut histories, names } = recorded;
+    let Recorded { mut histories, names, has_only_pairs } = recorded;
     let history_count = histories.len();
     let names = Arc::new(names);
-    let (index, judgement) = Judgement::of_file(&histories, args.workload.0, &settings, &names);
+    let (index, judgement) = with_lines(
+        || progress(args.workload.0),
+        || Judgement::of_file(&histories, args.workload.0, &settings, &names),
+    );
+    let may_need_flag = has_only_pairs && !args.independent && workload::is_program(args.workload.0);
+    if may_need_flag && judgement.verdict != Verdict::Valid && !histories[index].1.is_empty() {
+        print_note(
+            &"each value is a pair: if it is [key value], as jepsen.independent writes it, add --independent",
+        );
+    }
     program::check()?;
     let (key, history) = histories.swap_remove(index);
     // A report needs the memory of the other histories.
@@ -163,6 +178,13 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         report::write_recorded_with(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
+}
+
+fn progress(workload: &dyn Workload) -> String {
+    let calls = properties(workload)
+        .program
+        .map(|program| format!(", {} calls of step", thousands(program.step_calls())));
+    format!("checking{}; Ctrl-C stops it", calls.unwrap_or_default())
 }
 
 fn settings(args: &CheckArgs) -> io::Result<Settings> {

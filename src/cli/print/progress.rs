@@ -13,22 +13,18 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs `work`. If the bar is hidden, prints its message at intervals meanwhile.
 pub(in crate::cli) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnce() -> T) -> T {
-    if !bar.is_hidden() {
-        return work();
-    }
+    if bar.is_hidden() { with_lines(|| bar.prefix() + &bar.message(), work) } else { work() }
+}
 
+/// Runs `work`, and prints a message at intervals meanwhile.
+pub(in crate::cli) fn with_lines<T>(message: impl Fn() -> String + Send, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     thread::scope(|scope| {
         // The end of `work` drops the sender, also in a panic.
         let (_sender, receiver) = mpsc::channel::<()>();
         scope.spawn(move || {
             while receiver.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                print_progress(&format_args!(
-                    "after {} s: {}{}",
-                    started.elapsed().as_secs(),
-                    bar.prefix(),
-                    bar.message()
-                ));
+                print_progress(&format_args!("after {} s: {}", started.elapsed().as_secs(), message()));
             }
         });
         work()

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use super::edn;
 use super::error::ReadError;
 use super::event::Members;
+use crate::json::text::excerpt;
 use crate::workbench::history::data::Data;
 
 const TYPES: [&str; 4] = ["invoke", "ok", "fail", "info"];
@@ -56,6 +57,7 @@ impl Log {
             return Err(ReadError::malformed(line, "an operation in UTF-8", "other bytes"));
         }
 
+        check_rest(line, &members, error)?;
         let error = error.trim();
         self.is_in_text = !error.is_empty() || !prefix.trim().is_empty();
         if !error.is_empty() {
@@ -233,6 +235,20 @@ fn columns(line: u64, text: &str) -> Result<(Members, &str), ReadError> {
     let (value, rest) = edn::first_form(line, rest)?;
     members.push(("value".into(), value.unwrap_or_default()));
     Ok((members, rest))
+}
+
+/// Refuses further words after the value of an `invoke` or an `ok`, which can be a part of that value. Jepsen writes a tab
+/// before an error.
+fn check_rest(line: u64, members: &Members, rest: &str) -> Result<(), ReadError> {
+    let [process, kind] = [0, 1].map(|column| members[column].1.as_text().unwrap_or_default());
+    let has_result = ["invoke", "ok"].iter().any(|name| name.eq_ignore_ascii_case(kind));
+    let (space, words) =
+        rest.split_at(rest.find(|c: char| !c.is_whitespace() && c != ',').unwrap_or(rest.len()));
+    if words.is_empty() || space.contains('\t') || !has_result || process == "nemesis" {
+        return Ok(());
+    }
+    let expected = "the line to end after its value; write a key and a value as [key value]";
+    Err(ReadError::malformed(line, expected, format!("`{}`", excerpt(words.trim_end()))))
 }
 
 /// Reads an error, which is a value such as `:timeout`, or any text.

@@ -17,6 +17,7 @@
 //!   The key can also be in the field `key`.
 //! - An operation without a completion is indeterminate. A file can also have only completions. Then each operation can have
 //!   been invoked at any time after the previous completion of its process.
+//! - In a line, only a tab can separate further text from the value of an `invoke` or an `ok`.
 //! - Other messages of a log, and further lines of an error, are skipped unless they look like an operation.
 //! - Times are nanoseconds, seconds with a decimal point, or dates, with or without quotes. They are rounded down to
 //!   microseconds, but later events stay later. If there are no times, or all times are equal, events are in the order of their
@@ -43,6 +44,7 @@ mod content;
 mod edn;
 mod error;
 mod event;
+mod fields;
 mod log;
 mod memory;
 mod pairing;
@@ -120,9 +122,27 @@ pub fn read(
 /// # Errors
 /// The first error in the file, with its line.
 pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> Result<Recorded, ReadError> {
+    read_values(file, workload, limits, Values::Any)
+}
+
+/// The form of the values of a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Values {
+    Any,
+    /// Each is `[key value]`, as `jepsen.independent` writes it. Only a workload program cannot recognise that.
+    Independent,
+}
+
+/// Like [`read_all`], for values of a known form.
+pub(crate) fn read_values(
+    file: impl BufRead,
+    workload: &dyn Workload,
+    limits: Limits,
+    values: Values,
+) -> Result<Recorded, ReadError> {
     let mut parser = Parser::new();
     let mut records = Records::new(text_file::decoded(file)?, limits.record_bytes);
-    let mut pairing = Pairing::new(workload);
+    let mut pairing = Pairing::new(workload, values);
     let mut log = Log::default();
 
     while let Some((line, record)) = records.next()? {
@@ -140,9 +160,9 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
             }
             Record::Line(text) => line_members(&mut log, &mut parser, line, text)?,
         };
-        let Some(members) = members else { continue };
+        let Some(mut members) = members else { continue };
 
-        pairing.check_version(&members).map_err(|error| error.at_line(line))?;
+        pairing.take_version(&mut members).map_err(|error| error.at_line(line))?;
         let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
         pairing.add(event).map_err(|error| error.at_line(line))?;
         limits.check(&pairing.memory, line)?;

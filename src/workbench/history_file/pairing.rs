@@ -15,6 +15,7 @@ use super::registers::KeyCheck;
 use super::shape::{self, Step};
 use super::time::Notation;
 use super::values::{self, Keyed};
+use super::{Values, fields};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
@@ -36,12 +37,16 @@ pub struct Recorded {
     pub histories: Vec<(Option<i64>, Vec<Invocation>)>,
     /// The names and lines of the file. Numbers and times replace them in the histories.
     pub names: Names,
+    /// Whether each value can be `[key value]`.
+    pub(crate) has_only_pairs: bool,
 }
 
 /// Pairs the events of a file.
 pub(super) struct Pairing<'a> {
     workload: &'a dyn Workload,
     form: Form,
+    values: Values,
+    has_only_pairs: bool,
     /// The workload's names of operations.
     kinds: Vec<&'static str>,
     pub(super) memory: Memory,
@@ -98,10 +103,12 @@ enum State {
 }
 
 impl<'a> Pairing<'a> {
-    pub(super) fn new(workload: &'a dyn Workload) -> Self {
+    pub(super) fn new(workload: &'a dyn Workload, values: Values) -> Self {
         Self {
             workload,
             form: properties(workload).form,
+            values,
+            has_only_pairs: true,
             kinds: workload.operations(),
             memory: Memory::new(workload),
             names: Names::default(),
@@ -133,10 +140,17 @@ impl<'a> Pairing<'a> {
         let step = Step::of(self.workload, event.f.as_deref());
         let f = if step.is_some() { Step::KIND } else { self.kind(&event)? };
 
+        self.has_only_pairs &= fields::may_be_pair(&event);
+        if self.values == Values::Independent {
+            fields::check_pair(&event)?;
+            if let Form::Fields = self.form {
+                fields::split_pair(&mut event);
+            }
+        }
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = match self.form {
             // `push` adds the key, which belongs to the request.
-            Form::Fields => shape::fields(value, None),
+            Form::Fields => fields::body(value, &event),
             _ => shape::with_key(self.workload, value, event.key(), &self.names),
         };
         if let Some(step) = step {
@@ -160,11 +174,18 @@ impl<'a> Pairing<'a> {
         Ok(())
     }
 
-    /// Refuses another version of `history.jsonl`, which has it in its first record. In later records the field is ignored.
-    pub(super) fn check_version(&self, members: &Members) -> Result<(), InvalidEvent> {
-        match members.iter().find(|(name, _)| name.trim_start_matches(':') == "version") {
-            Some((_, Data::Int(version))) if *version != VERSION && self.first.is_none() => {
-                let remark = if *version > VERSION { ", which needs a newer messenger" } else { "" };
+    /// Removes the version of `history.jsonl` from its first record, and refuses another one.
+    pub(super) fn take_version(&self, members: &mut Members) -> Result<(), InvalidEvent> {
+        let position =
+            |wanted: &str| members.iter().position(|(name, _)| name.trim_start_matches(':') == wanted);
+        // For a workload program, the file of another tool can have this field too.
+        let is_own = !matches!(self.form, Form::Fields) || position("client").is_some();
+        let Some(index) = position("version").filter(|_| is_own && self.first.is_none()) else {
+            return Ok(());
+        };
+        match members.remove(index).1 {
+            Data::Int(version) if version != VERSION => {
+                let remark = if version > VERSION { ", which needs a newer messenger" } else { "" };
                 Err(InvalidEvent::new(
                     format!("version {VERSION} of history.jsonl"),
                     format!("{version}{remark}"),
@@ -325,6 +346,9 @@ impl<'a> Pairing<'a> {
             {
                 *key = key.is_none_or(|key| key == own).then_some(own);
             }
+            if let Form::Fields = self.form {
+                fields::add_new_key(&mut event, &self.history[index].operation.value);
+            }
             (index, event.value)
         } else {
             let value = event.value.clone();
@@ -447,7 +471,7 @@ impl<'a> Pairing<'a> {
         for (_, history) in &mut histories {
             history.sort_by_cached_key(|invocation| invocation.interval.invoked);
         }
-        Ok(Recorded { histories, names: self.names })
+        Ok(Recorded { histories, names: self.names, has_only_pairs: self.has_only_pairs })
     }
 
     /// Gives each operation the key of its queue: from its value, or else from its field `key`.

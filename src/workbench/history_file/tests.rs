@@ -16,7 +16,7 @@ fn recorded(workload: &dyn Workload, lines: &[&str]) -> Result<Recorded, String>
 
 /// Returns the operations with their results as `read [3,null] -> [3,1]`, or the error.
 fn operations(workload: &dyn Workload, lines: &[&str]) -> Vec<String> {
-    let Recorded { histories, names } = match recorded(workload, lines) {
+    let Recorded { histories, names, .. } = match recorded(workload, lines) {
         Ok(recorded) => recorded,
         Err(error) => return vec![error],
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::group::{Group, Wrong};
 use super::protocol::Program;
-use crate::workbench::checker::linearizable::stepped::{Operation, Order, find_order};
+use crate::workbench::checker::linearizable::stepped::{Operation, Order, Source, find_order};
 use crate::workbench::checker::{Completion, Findings, Verdict, unchecked};
 use crate::workbench::history::{
     Invocation, NOT_SENT, Names, Outcome, count_successes, count_unsent, never_sent,
@@ -45,7 +45,7 @@ fn list_counts(counts: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
     (!items.is_empty()).then(|| items.join(", "))
 }
 
-pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) -> Checked {
+pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, source: Source) -> Checked {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (index, Invocation { operation, interval, outcome, is_probe, .. }) in history.iter().enumerate() {
         if !is_probe && outcome.completion() != Completion::Fail {
@@ -58,11 +58,11 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names) ->
     let (mut calls, mut wrong, mut undecided) = (0, Vec::new(), Vec::new());
     for (key, operations) in groups {
         let mut group = Group::new(program, history, names);
-        match find_order(&operations, &mut group) {
+        match find_order(&operations, &mut group, source) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
             Order::LimitReached(limit, furthest) if !program.has_ended() => {
-                undecided.push(group.describe_limit(key.as_deref(), limit, furthest));
+                undecided.push(group.describe_limit(key.as_deref(), limit, furthest, source));
             }
             _ => undecided.push("the workload program has not finished its steps".to_owned()),
         }

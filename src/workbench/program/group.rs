@@ -8,7 +8,7 @@ use super::requests;
 use crate::json::text::beginning;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::linearizable::stepped::{
-    Judged, Limit, MEBIBYTES_MAX, Object, State, Stepped, Stuck,
+    Judged, Limit, Object, Source, State, Stepped, Stuck,
 };
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names};
@@ -115,7 +115,13 @@ impl<'a> Group<'a> {
         Wrong { reason: beginning(reason, SHOWN_MAX).into_owned(), evidence, operations }
     }
 
-    pub(super) fn describe_limit(&self, key: Option<&str>, limit: Limit, furthest: Option<Judged>) -> String {
+    pub(super) fn describe_limit(
+        &self,
+        key: Option<&str>,
+        limit: Limit,
+        furthest: Option<Judged>,
+        source: Source,
+    ) -> String {
         let suspect = furthest
             .map(|wrong| {
                 self.explain(&Stuck { wrong, listed: Vec::new(), earlier: 0, indeterminate: Vec::new() })
@@ -127,11 +133,15 @@ impl<'a> Group<'a> {
             |key| format!("on key {}", beginning(key, SHOWN_MAX)),
         );
         let limit = match limit {
-            Limit::Memory => format!("of {MEBIBYTES_MAX} MiB of states"),
+            Limit::Memory(mebibytes) => format!("of {mebibytes} MiB of states"),
             Limit::Results(count) => format!("after {} calls of step", thousands(count)),
         };
+        let advice = match source {
+            Source::Test => "use more keys, or a smaller state",
+            Source::Recording => "let the model keep a smaller state",
+        };
         format!(
-            "the search for an order of the operations {which} reached its limit {limit}: use more keys, or a smaller state{suspect}"
+            "the search for an order of the operations {which} reached its limit {limit}: {advice}{suspect}"
         )
     }
 }

@@ -12,6 +12,7 @@ mod requests;
 mod tests;
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
@@ -21,11 +22,12 @@ use self::protocol::{Program, TYPES_MAX};
 pub(crate) use self::requests::describe;
 use self::requests::{Caller, Lists};
 use crate::time::Duration;
+use crate::workbench::checker::linearizable::stepped::Source;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::workload::lin_kv::LinKv;
 use crate::workbench::workload::properties::{Form, Programmed, Properties};
-use crate::workbench::workload::{self, Client, Finding, Generator, Rpc, Workload};
+use crate::workbench::workload::{self, Client, CompletedTest, Finding, Generator, Rpc, Workload};
 
 /// The programs that flags and plans have named. A plan needs a workload that lives for ever.
 static ALL: Mutex<Vec<&'static ProgramWorkload>> = Mutex::new(Vec::new());
@@ -103,6 +105,10 @@ impl Programmed for Program {
         self.has_ended()
     }
 
+    fn step_calls(&self) -> usize {
+        self.step_calls.load(Ordering::Relaxed)
+    }
+
     fn is_at(&self, path: &str) -> bool {
         is_path(path) && name_of(Path::new(path)) == self.name
     }
@@ -168,6 +174,10 @@ impl Workload for ProgramWorkload {
     }
 
     fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
-        Box::new(checker::check(self.0, history, names))
+        Box::new(checker::check(self.0, history, names, Source::Recording))
+    }
+
+    fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
+        Box::new(checker::check(self.0, test.history, test.names, Source::Test))
     }
 }

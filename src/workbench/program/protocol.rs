@@ -51,7 +51,7 @@ pub(super) struct Program {
     /// Whether a signal has ended a call. Quick calls go on, so an interrupted test still gets its check.
     is_interrupted: AtomicBool,
     generate_calls: AtomicUsize,
-    step_calls: AtomicUsize,
+    pub(super) step_calls: AtomicUsize,
 }
 
 impl Program {

@@ -96,13 +96,15 @@ fn the_verdicts_are_those_of_brute_force() {
 
 #[test]
 #[ignore = "slow"]
-fn a_key_is_unknown_above_the_limit_of_calls() {
+fn a_key_of_a_test_is_unknown_above_the_limit_of_calls() {
     let Some(workload) = register("limit.py") else { return };
     let write = |at| invocation(&[("key", 7), ("to", 1)], at, at, Outcome::Ok(Data::Null));
     let history: Vec<_> = (0..).take(STATES_MAX + 1).map(write).collect();
-    assert_eq!(workload.check(&history[1..], &Settings::default()).verdict(), Verdict::Valid);
+    let program = lock(&ALL).iter().find(|known| known.0.name == workload.name()).unwrap().0;
+    let check = |history| checker::check(program, history, &Names::default(), Source::Test);
+    assert_eq!(check(&history[1..]).verdict(), Verdict::Valid);
 
-    let finding = workload.check(&history, &Settings::default());
+    let finding = check(&history);
     assert_eq!(finding.verdict(), Verdict::Unknown);
     assert!(
         finding.explain()[0].contains("on key 7 reached its limit after 20,000 calls of step: use more keys")

@@ -16,6 +16,7 @@ pub(crate) const WRONG_RESULT: &str = "wrong-result";
 pub(crate) const CUT_PLAN: &str = "cut-plan";
 
 const EXCEPTION: &str = "exception";
+const NOTHING_CHECKED: &str = "nothing-checked";
 const NOT_A_MESSAGE: &str = "not-a-message";
 
 /// The findings about responses that show their cause. The others can have several causes.
@@ -27,6 +28,15 @@ const SHARED_STDOUT: &str = "two messages are on one line: write each with its l
 
 fn usual_causes(finding: &str) -> String {
     format!("`messenger help {finding}` has the usual causes")
+}
+
+/// Returns the next step after the finding of a file, which has no events and no flags of a test.
+fn help_for_recording(finding: &str, verdict: Verdict, workload: &str) -> Option<String> {
+    match finding {
+        _ if verdict == Verdict::Invalid => Some(usual_causes(finding)),
+        NOTHING_CHECKED => Some("record a history with more successful operations".to_owned()),
+        _ => catalog::next_step(finding, workload),
+    }
 }
 
 /// The reason with which a summary begins. Only its lines are in the short summary, without those of its consequences.
@@ -58,16 +68,11 @@ impl Judgement {
             }
             lines.make_first_main();
             match self.finding.unknown_cause() {
-                UnknownCause::NothingToCheck => "nothing-checked",
+                UnknownCause::NothingToCheck => NOTHING_CHECKED,
                 UnknownCause::Undecided => "undecided",
             }
         };
-        let help = if self.verdict == Verdict::Invalid {
-            Some(usual_causes(name))
-        } else {
-            catalog::next_step(name, self.workload)
-        };
-        (Some(name), lines.finish(help))
+        (Some(name), lines.finish(help_for_recording(name, self.verdict, self.workload)))
     }
 }
 
@@ -164,6 +169,9 @@ impl Results {
     ///
     /// A summary that `shows_calls` in place of a cause needs no command for the events.
     pub(crate) fn help(&self, main: &MainFinding<'_>, world: &World, shows_calls: bool) -> Option<String> {
+        if !self.is_test {
+            return help_for_recording(main.name, self.verdict, self.workload);
+        }
         let remedy =
             self.why.first().and_then(|why| why.remedy).filter(|_| main.has_cause && main.name != EXCEPTION);
         // The logs of replicas can agree on a write for which a client got an error.
@@ -265,7 +273,7 @@ const fn reason_name(reason: &Reason) -> Option<&'static str> {
         Reason::Unsupported(_) => "not-supported",
         Reason::Unread(_) | Reason::UnreadKeys(_) => "no-final-read",
         Reason::Undecided => "undecided",
-        Reason::NothingChecked => "nothing-checked",
+        Reason::NothingChecked => NOTHING_CHECKED,
         Reason::NoSuccess(_) => "no-success",
         Reason::NotObserved(_) => "not-observed",
         Reason::Unavailable => "unavailable",

@@ -50,6 +50,9 @@ pub(crate) trait Programmed: fmt::Debug + Sync + std::panic::RefUnwindSafe {
     /// Whether the program gets no further calls, after a mistake or a signal.
     fn has_ended(&self) -> bool;
 
+    /// The number of calls of `step` so far.
+    fn step_calls(&self) -> usize;
+
     /// Whether the field `workload` of a plan stands for this program.
     fn is_at(&self, path: &str) -> bool;
 

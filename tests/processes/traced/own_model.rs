@@ -135,7 +135,7 @@ fn an_operation_fits_if_one_of_its_states_leads_to_an_order() {
         ("[1, 3]", 1, "another value"),
         ("{'a': 1}, 'state': None", 255, r#"expected a list in "states""#),
         ("[]", 255, r#"the list "states" is empty"#),
-        ("list(range(3, 20_003))", 2, "reached its limit after 20,000 calls"),
+        ("list(range(3, 400_003))", 2, "reached its limit after 400,000 calls of step: let the model keep"),
     ] {
         let step = format!("{{'states': {states}}} if call['request']['type'] == 'toss' else ({REGISTER})");
         let Some(root) = &with_history(&step, history) else { return };
@@ -204,4 +204,44 @@ for line in sys.stdin:
     run_in(root, &format!("{TEST} --concurrency 2"), 1);
     let results = results(&root.join("store/latest"));
     assert_eq!(results["wrong_operations"], serde_json::json!([results["moment"]["operation"]]));
+}
+
+#[test]
+fn step_gets_the_fields_beside_the_value() {
+    let history = "{:process 0 :type :invoke :f :a :value {:b 1} :b 2 :version 7 :index 0 :time 0}\n\
+                   {:process 0 :type :ok :f :a :value 3 :token 7 :key 5 :index 1 :time 1}\n";
+    let Some(root) = &with_history("{'wrong': json.dumps([call['request'], call['response']])}", history)
+    else {
+        return;
+    };
+    let bodies =
+        r#"[{"type": "a", "b": 1, "version": 7}, {"type": "a_ok", "value": 3, "token": 7, "key": 5}]"#;
+    assert_has(&run_in(root, &format!("{CHECK} --report page"), 1), &[bodies]);
+    assert!(!fs::read_to_string(root.join("page/index.html")).unwrap().contains("messenger logs"));
+}
+
+#[test]
+fn independent_keys_divide_the_history() {
+    let history = "0 :invoke :set [1 7]\n0 :ok :set [1 7]\n1 :invoke :get [2 nil]\n1 :ok :get [2 nil]\n\
+                   1 :invoke :get [1 nil]\n1 :ok :get [1 7]\n2 :invoke :get [1 nil]\n2 :info :get nil\n";
+    let Some(root) = &with_history(REGISTER, history) else { return };
+    let independent = &format!("{CHECK} --independent");
+    assert_has(&run_in(root, CHECK, 1), &["add --independent"]);
+    run_in(root, independent, 0);
+
+    fs::write(root.join("history"), format!("{history}1 :invoke :get [2 nil]\n1 :ok :get [2 7]\n")).unwrap();
+    assert_has(&run_in(root, independent, 1), &["another value"]);
+    fs::write(root.join("history"), format!("{history}1 :invoke :get nil\n")).unwrap();
+    assert_has(&run_in(root, independent, 254), &["line 9", "[key value]"]);
+    assert!(!run_in(root, CHECK, 1).contains("--independent"));
+}
+
+#[test]
+fn only_a_tab_or_a_failure_allows_words_after_a_value() {
+    for (end, status) in [(":ok :set 7 8", 254), (":ok :set 7\tretried", 0), (":fail :set 7 no leader", 2)] {
+        let Some(root) = &with_history(REGISTER, &format!("0 :invoke :set 7\n0 {end}\n")) else { return };
+        let output = run_in(root, CHECK, status);
+        assert_eq!(output.contains("line 2: expected the line to end"), status == 254, "{output}");
+        assert!(!output.contains("--rate"), "{output}");
+    }
 }

@@ -65,6 +65,8 @@ pub(super) struct Search<M: Model> {
     pub(super) first: usize,
     /// For each configuration that was entered: the values of `used` at that time.
     entered: HashMap<Configuration<M::State>, Visits>,
+    /// Number of these values.
+    visits: usize,
     pub(super) steps_left: u64,
 }
 
@@ -112,6 +114,7 @@ impl<M: Model> Search<M> {
             state: initial,
             first: 0,
             entered: HashMap::new(),
+            visits: 0,
             steps_left: steps,
         }
     }
@@ -191,6 +194,16 @@ impl<M: Model> Search<M> {
         self.successful.get(choice).copied().filter(|&operation| self.may_come_next(operation))
     }
 
+    /// An estimate of the memory of the stored configurations.
+    #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only workload programs need it"))]
+    pub(super) fn stored_bytes(&self) -> usize {
+        /// An entry of a table that is half full, and its allocations.
+        const CONFIGURATION_BYTES: usize = 256;
+
+        self.entered.len() * CONFIGURATION_BYTES
+            + self.visits * (size_of::<Box<[usize]>>() + size_of_val(&*self.used))
+    }
+
     pub(super) fn spend_steps(&mut self, steps: usize) {
         self.steps_left = self.steps_left.saturating_sub(steps as u64);
     }
@@ -266,6 +279,7 @@ impl<M: Model> Search<M> {
 
         let compared = visits.len();
         visits.push(self.used[..].into());
+        self.visits += 1;
         self.spend_steps(compared);
         true
     }

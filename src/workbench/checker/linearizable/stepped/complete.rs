@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use smallvec::SmallVec;
 
+use super::CONFIGURATION_MEBIBYTES_MAX;
 use super::steps::{Operation, State, Steps};
 use crate::workbench::checker::Interval;
 use crate::workbench::checker::linearizable::search::{Model, Search};
@@ -22,12 +23,21 @@ pub(super) struct DeadEnd {
     pub(super) order: Vec<Link>,
 }
 
-/// Returns whether the operations have an order, or `None` at a limit. Also returns the dead end that no order has passed.
+/// What a search has used up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Exhausted {
+    /// Its steps, or the results of the function.
+    Steps,
+    /// The memory for configurations.
+    Memory,
+}
+
+/// Returns whether the operations have an order. Also returns the dead end that no order has passed.
 pub(super) fn search(
     operations: &[Operation],
     steps: &mut Steps<'_>,
     tries_max: u64,
-) -> (Option<bool>, Option<DeadEnd>) {
+) -> (Result<bool, Exhausted>, Option<DeadEnd>) {
     let (indeterminate, successful): (Vec<Operation>, _) =
         operations.iter().partition(|operation| operation.is_indeterminate);
     // An operation that timed out has usually taken effect soon, or never. So the newest ones are tried first.
@@ -36,7 +46,8 @@ pub(super) fn search(
         Function { steps, branches: vec![0; operations.len() + 1], furthest: None, order: Vec::new() };
     let mut search = Search::of_model(model, successful, groups, 0, tries_max);
 
-    let has_order = search.has_order();
+    let has_order =
+        search.has_order().ok_or(if search.is_full() { Exhausted::Memory } else { Exhausted::Steps });
     let Function { furthest, order, .. } = search.model;
     let first = furthest.map(|(first, ..)| first).filter(|&first| first >= search.first);
     (has_order, first.map(|first| DeadEnd { operation: search.successful[first], order }))
@@ -55,6 +66,10 @@ struct Function<'a, 'b> {
 type Rank = (usize, Reverse<usize>, usize);
 
 impl Search<Function<'_, '_>> {
+    fn is_full(&self) -> bool {
+        self.stored_bytes() > CONFIGURATION_MEBIBYTES_MAX << 20
+    }
+
     fn next_states(&mut self, operation: Operation, state: State) -> &[State] {
         self.model.steps.next(operation.index, state).unwrap_or_else(|| {
             self.steps_left = 0;
@@ -92,8 +107,11 @@ impl Model for Function<'_, '_> {
         {
             return None;
         }
-        // Each configuration stores a count for each indeterminate operation, so the steps also limit the memory.
+        // Each configuration stores and compares a count for each indeterminate operation.
         search.spend_steps(search.used.len() / 4);
+        if search.is_full() {
+            search.steps_left = 0;
+        }
         Some(next)
     }
 

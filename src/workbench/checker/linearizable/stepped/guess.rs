@@ -17,9 +17,6 @@ use crate::time::Instant;
 /// Number of placed operations that a repair can move. As many further operations are in the guess.
 const WINDOW: usize = 48;
 
-/// Maximum tried guesses. Most of their steps use known results.
-const TRIES_MAX: usize = 100_000;
-
 /// An operation in a guess.
 #[derive(Clone, Copy)]
 struct Item {
@@ -56,13 +53,23 @@ struct Guess<'a, 'b> {
     tries_left: usize,
 }
 
-/// Whether a guess has found an order.
-pub(super) fn finds_order(operations: &[Operation], steps: &mut Steps<'_>) -> bool {
+/// Whether the order of the invocations is legal, as it is for a server that handles each request when it arrives.
+pub(super) fn fits_as_invoked(operations: &[Operation], steps: &mut Steps<'_>) -> bool {
+    let place = |state, operation: &Operation| {
+        let next = steps.next(operation.index, state)?.first().copied();
+        next.or(operation.is_indeterminate.then_some(state))
+    };
+    operations.is_sorted_by_key(|operation| operation.interval.invoked)
+        && operations.iter().try_fold(0, place).is_some()
+}
+
+/// Whether one of `tries_left` guesses has found an order.
+pub(super) fn finds_order(operations: &[Operation], steps: &mut Steps<'_>, tries_left: usize) -> bool {
     let (indeterminate, mut successful): (Vec<Operation>, Vec<_>) =
         operations.iter().partition(|operation| operation.is_indeterminate);
     successful.sort_by_key(|&operation| middle(operation));
     let later = successful.into();
-    let mut guess = Guess { steps, start: 0, items: Vec::new(), later, indeterminate, tries_left: TRIES_MAX };
+    let mut guess = Guess { steps, start: 0, items: Vec::new(), later, indeterminate, tries_left };
     guess.place_all().is_some()
 }
 

@@ -9,23 +9,33 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
+use self::complete::Exhausted;
 pub(crate) use self::proof::{Judged, Stuck};
 use self::steps::{Budget, Steps};
 pub(crate) use self::steps::{Object, Operation, State, Stepped};
 
-/// Maximum results of the function in the complete search. Each state of a result counts.
+/// Maximum results of the function in the complete search of a test. Each state of a result counts.
 pub(crate) const STATES_MAX: usize = 20_000;
 
-/// Maximum size of the new results in the complete search.
-pub(crate) const MEBIBYTES_MAX: usize = 256;
+/// Maximum size of the new results in the complete search, and of the configurations that it stores.
+const RESULT_MEBIBYTES_MAX: usize = 256;
+const CONFIGURATION_MEBIBYTES_MAX: usize = 512;
 
-/// The limits of the complete search, of the guess before it, and of the proof after it.
-const SEARCH: Budget = Budget { states: STATES_MAX, bytes: MEBIBYTES_MAX << 20 };
-const GUESS: Budget = Budget { states: SEARCH.states / 2, bytes: SEARCH.bytes / 2 };
-const PROOF: Budget = Budget { states: SEARCH.states / 10, bytes: SEARCH.bytes / 10 };
-
-/// Maximum steps of the complete search. Most of them use a known result of the function.
+/// Maximum steps of the complete search of a test, and its maximum guesses. Most of them use known results of the function.
 const TRIES_MAX: u64 = 10_000_000;
+const GUESSES_MAX: usize = 100_000;
+
+/// A recording has this many times the limits of a test, and once more for each of this many operations.
+const FACTOR_OF_RECORDING: usize = 20;
+const OPERATIONS_PER_FACTOR: usize = 1_000;
+
+/// Where a history comes from. That decides the limits of its check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// A search checks many tests, and its workload can choose smaller keys.
+    Test,
+    Recording,
+}
 
 pub(crate) enum Order {
     Found,
@@ -38,27 +48,41 @@ pub(crate) enum Order {
 pub(crate) enum Limit {
     /// With the results that the complete search has used.
     Results(usize),
-    Memory,
+    /// With its mebibytes.
+    Memory(usize),
 }
 
 /// Searches for an order of operations, which are in the order of their requests.
-pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object) -> Order {
+pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, source: Source) -> Order {
+    let factor = match source {
+        Source::Test => 1,
+        Source::Recording => FACTOR_OF_RECORDING + operations.len() / OPERATIONS_PER_FACTOR,
+    };
+    let search = Budget { states: factor * STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 };
     let mut steps = Steps::new(object);
-    steps.begin_phase(GUESS);
-    if guess::finds_order(operations, &mut steps) {
+
+    steps.begin_phase(search.divided_by(2));
+    if source == Source::Recording && guess::fits_as_invoked(operations, &mut steps) {
+        return Order::Found;
+    }
+    steps.begin_phase(search.divided_by(2));
+    if guess::finds_order(operations, &mut steps, factor * GUESSES_MAX) {
         return Order::Found;
     }
 
-    steps.begin_phase(SEARCH);
-    match complete::search(operations, &mut steps, TRIES_MAX) {
-        (Some(true), _) => Order::Found,
-        (Some(false), Some(dead_end)) => {
-            steps.extend_phase(PROOF);
+    steps.begin_phase(search);
+    match complete::search(operations, &mut steps, factor as u64 * TRIES_MAX) {
+        (Ok(true), _) => Order::Found,
+        (Ok(false), Some(dead_end)) => {
+            steps.extend_phase(search.divided_by(10));
             Order::Impossible(Stuck::of(&dead_end, operations, &mut steps))
         }
-        (_, dead_end) => {
-            let limit =
-                if steps.is_full() { Limit::Memory } else { Limit::Results(STATES_MAX - steps.states_left) };
+        (ending, dead_end) => {
+            let limit = match ending {
+                Err(Exhausted::Memory) => Limit::Memory(CONFIGURATION_MEBIBYTES_MAX),
+                _ if steps.is_full() => Limit::Memory(RESULT_MEBIBYTES_MAX),
+                _ => Limit::Results(search.states - steps.states_left),
+            };
             Order::LimitReached(limit, dead_end.map(|dead_end| Judged::of(&dead_end, &steps)))
         }
     }

@@ -43,6 +43,12 @@ pub(super) struct Budget {
     pub(super) bytes: usize,
 }
 
+impl Budget {
+    pub(super) const fn divided_by(self, parts: usize) -> Self {
+        Self { states: self.states / parts, bytes: self.bytes / parts }
+    }
+}
+
 /// The results of an object's function. Each phase of a check has a limit of its own.
 pub(super) struct Steps<'a> {
     pub(super) object: &'a mut dyn Object,

@@ -72,7 +72,7 @@ fn check(history: &History, takes_any: bool) -> (Order, usize) {
 fn check_with_size(history: &History, takes_any: bool, state_bytes: usize) -> (Order, usize) {
     let mut queue = Queue { history, takes_any, states: vec![Vec::new()], calls: 0, state_bytes };
     let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
-    (find_order(&operations, &mut queue), queue.calls)
+    (find_order(&operations, &mut queue, Source::Test), queue.calls)
 }
 
 fn has_order(rest: &[(Action, Operation)], queue: &[u32]) -> bool {
@@ -156,9 +156,9 @@ fn the_guess_decides_long_queues_with_timeouts_that_the_complete_search_cannot()
         let mut queue =
             Queue { history: &history, takes_any: false, states: vec![Vec::new()], calls: 0, state_bytes: 0 };
         let mut steps = Steps::new(&mut queue);
-        steps.begin_phase(SEARCH);
+        steps.begin_phase(Budget { states: STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 });
         let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
-        without += u32::from(complete::search(&operations, &mut steps, TRIES_MAX).0.is_some());
+        without += u32::from(complete::search(&operations, &mut steps, TRIES_MAX).0.is_ok());
     }
     assert!(with_guess >= 15 && with_guess > 2 * without, "{with_guess} and {without}");
 }
@@ -184,7 +184,54 @@ fn the_guess_does_not_use_up_the_memory_of_the_complete_search() {
     let pushes =
         (0..6).map(|number| (Action::Push(number), 2 * u64::from(number), 2 * u64::from(number) + 1));
     let history = history_of(pushes.chain([(Action::Pop(None), 20, 21)]));
-    let limit = MEBIBYTES_MAX << 20;
+    let limit = RESULT_MEBIBYTES_MAX << 20;
     assert!(matches!(check_with_size(&history, false, limit / 5).0, Order::Impossible(_)));
-    assert!(matches!(check_with_size(&history, false, limit).0, Order::LimitReached(Limit::Memory, _)));
+    assert!(matches!(
+        check_with_size(&history, false, limit).0,
+        Order::LimitReached(Limit::Memory(RESULT_MEBIBYTES_MAX), _)
+    ));
+}
+
+fn check_recording(history: &History) -> (Order, usize) {
+    let mut queue = Queue { history, takes_any: false, states: vec![Vec::new()], calls: 0, state_bytes: 0 };
+    let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
+    (find_order(&operations, &mut queue, Source::Recording), queue.calls)
+}
+
+#[test]
+fn a_recording_in_the_order_of_its_invocations_needs_one_call_for_each_operation() {
+    // The responses to the pushes have the opposite order.
+    let pushes = (0..20).map(|number| (Action::Push(number), number.into(), 100 - 2 * u64::from(number)));
+    let pops = (0..20)
+        .map(|number| (Action::Pop(Some(number)), 200 + 2 * u64::from(number), 201 + 2 * u64::from(number)));
+    assert!(matches!(check_recording(&history_of(pushes.chain(pops))), (Order::Found, 40)));
+}
+
+#[test]
+fn only_a_test_is_unknown_above_the_limit_of_results() {
+    let reads = |count| history_of((0..).take(count).map(|at| (Action::Pop(None), 2 * at, 2 * at + 1)));
+    assert!(matches!(check(&reads(STATES_MAX), false).0, Order::Found));
+    assert!(matches!(
+        check(&reads(STATES_MAX + 1), false).0,
+        Order::LimitReached(Limit::Results(STATES_MAX), _)
+    ));
+    assert!(matches!(check_recording(&reads(STATES_MAX + 1)).0, Order::Found));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_configurations_of_a_recording_have_a_limit() {
+    // Each subset of the overlapping pops is a configuration, and the first read that ends after them is wrong.
+    let pops = (0..30).map(|_| (Action::Pop(None), 0, 1));
+    let history = history_of(pops.chain([(Action::Pop(Some(1)), 2, 3)]));
+    let mut queue =
+        Queue { history: &history, takes_any: false, states: vec![Vec::new()], calls: 0, state_bytes: 0 };
+    let mut steps = Steps::new(&mut queue);
+    steps.begin_phase(Budget { states: STATES_MAX, bytes: usize::MAX });
+
+    // Each configuration has a count for each of these, although they begin too late for any order.
+    let interval = Interval { invoked: Instant::from_micros(9), completed: Instant::END };
+    let late = Operation { index: 0, interval, is_indeterminate: true };
+    let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).chain([late; 1_000]).collect();
+    assert_eq!(complete::search(&operations, &mut steps, u64::MAX).0, Err(Exhausted::Memory));
 }

@@ -1,0 +1,69 @@
+//! Turns the events of a file into the bodies that a workload program gets.
+
+use std::borrow::Cow;
+use std::mem;
+
+use super::error::InvalidEvent;
+use super::event::Event;
+use super::shape;
+use crate::workbench::checker::Completion;
+use crate::workbench::history::data::Data;
+
+/// Returns the fields of an event's value, followed by the other fields of the event, except its `key`.
+pub(super) fn body(value: Data, event: &Event) -> Data {
+    let is_of_recorder =
+        |name: &str| matches!(name, "key" | "exception") || (name == "client" && event.client().is_some());
+    let mut body = shape::fields(value, None);
+    for (name, value) in event.more.iter().filter(|(name, _)| !is_of_recorder(name)) {
+        add_field(&mut body, name, value);
+    }
+    body
+}
+
+/// Adds the `key` beside the value of a completion to its body, unless the request has that key.
+pub(super) fn add_new_key(event: &mut Event, request: &Data) {
+    if let Some(key) = event.key().filter(|&key| Some(key) != request.get("key")).cloned() {
+        add_field(&mut event.value, "key", &key);
+    }
+}
+
+/// A field of the value wins over one beside it.
+fn add_field(body: &mut Data, name: &str, value: &Data) {
+    if body.get(name).is_none()
+        && let Data::Map(fields) = body
+    {
+        fields.push((name.into(), value.clone()));
+    }
+}
+
+/// Whether the value of an event can be `[key value]`. That of a `fail` or an `info` is not used.
+pub(super) fn may_be_pair(event: &Event) -> bool {
+    event.value.item_count() == Some(2)
+        || matches!(event.completion, Some(Completion::Fail | Completion::Info))
+}
+
+pub(super) fn check_pair(event: &Event) -> Result<(), InvalidEvent> {
+    if may_be_pair(event) {
+        return Ok(());
+    }
+    Err(InvalidEvent::new("the value to be [key value], because of --independent", &event.value))
+}
+
+/// Moves the key of a value `[key value]` beside that value.
+///
+/// A request that has a key of its own gets both as its key, so that they both divide the history.
+pub(super) fn split_pair(event: &mut Event) {
+    let pair = mem::take(&mut event.value);
+    let [Some(mut key), Some(value)] = [0, 1].map(|index| pair.item(index).map(Cow::into_owned)) else {
+        return;
+    };
+    event.value = value;
+    if let Some(inner) = event.value.get("key").or(event.key()).filter(|_| event.completion.is_none()) {
+        key = Data::list([key, inner.clone()]);
+        if let Data::Map(fields) = &mut event.value {
+            fields.retain(|(name, _)| name.as_text() != Some("key"));
+        }
+    }
+    event.more.retain(|(name, _)| &**name != "key");
+    event.more.push(("key".into(), key));
+}
