@@ -448,7 +448,7 @@ fn a_history_without_a_successful_final_read_is_unknown() {
     }
 
     let reads = [r#"ok read 0 :final? true :node "n0""#, r#"fail read nil :final? true :node "n1""#];
-    assert_result(check("g-counter", &reads), Verdict::Unknown, "n1 answered no final read");
+    assert_result(check("g-counter", &reads), Verdict::Unknown, "no final read of n1 succeeded");
     assert_result(
         check("lin-kv", &["ok write [0 1]", "fail read [0 nil]"]),
         Verdict::Unknown,

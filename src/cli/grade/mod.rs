@@ -265,7 +265,10 @@ fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> i
     } else if args.submissions.is_some() {
         print_styled(&Text::from_line(format_args!(
             "table with reasons and reports{}: {}",
-            remark.as_deref().unwrap_or_default(),
+            remark
+                .as_deref()
+                .or(table.gaps().qualify_pass(args.output.strict).then_some(", with gaps"))
+                .unwrap_or_default(),
             args.page().display()
         )))
     } else {

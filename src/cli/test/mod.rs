@@ -87,13 +87,13 @@ fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
         if status != 0 {
             return Ok(status);
         }
-        if runner.gaps_of_job().qualify_pass(false) {
+        if runner.gaps_of_job().is_some() {
             weak_tasks.push(&*exercise.task.name);
         }
     }
 
     // The last line must not hide the gap of an earlier task.
-    if !weak_tasks.is_empty() && !runner.gaps_of_job().qualify_pass(false) {
+    if !weak_tasks.is_empty() && runner.gaps_of_job().is_none() {
         runner.show(&Text::from_line(format_args!("{NOT_VERIFIED}: task {}", weak_tasks.join(", "))))?;
     }
     Ok(0)
@@ -145,7 +145,7 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise, runner: &Runner<'_>) -> Text {
     let doubt = match (exercise.gap(), runner.gaps_of_job()) {
         (Some(gap), _) => gap.to_string(),
         // The lines above have these gaps.
-        (None, gaps) if gaps.qualify_pass(false) => format!("has {}", counted(gaps.iter().count(), "gap")),
+        (None, Some(gaps)) => format!("has {}", counted(gaps, "gap")),
         _ => return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{left_out}")),
     };
     Text::from_verdict(

@@ -359,7 +359,7 @@ impl<'a> Runner<'a> {
     ) {
         shown.handling.add(replay.map_or(Handling::NONE, |replay| replay.handling.clone()));
         if job.task.is_none() {
-            // Without a task, each test answers for its own requests.
+            // Without a task, each test has the gaps of its own requests.
             self.so_far.combined.handling = Handling::NONE;
             outcome.gaps.extend(shown.handling.gaps());
         }
@@ -371,9 +371,10 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// The distinct gaps of the passed tests of the last job.
-    pub(super) const fn gaps_of_job(&self) -> &Gaps {
-        &self.so_far.printed_gaps
+    /// The number of distinct gaps of the last job, if its last line has to mention them.
+    pub(super) fn gaps_of_job(&self) -> Option<usize> {
+        let gaps = &self.so_far.printed_gaps;
+        gaps.qualify_pass(self.args.output.strict).then(|| gaps.iter().count())
     }
 
     /// Prints a repetition that has passed before its task, or keeps it for `--json`.

@@ -11,7 +11,7 @@
 //! makes a request time out, the verdict is unknown too. But no response ends requests that [circle](super::forwards).
 //!
 //! A chosen latency is part of the test. With it, the clock is held only for circling requests whose cost already delays
-//! the clock. Any exchange that outlasts the test is examined afterwards, without a record.
+//! the clock. Any exchange that outlasts the test is examined afterwards, and the report lacks these messages.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -110,6 +110,8 @@ struct Exchange {
     /// How long the network has been empty, without the cost of messages.
     empty_for: Duration,
     held_steps: usize,
+    /// The messages that have waited in a hold for earlier ones. They arrive together, and each can get a response.
+    piled_up: usize,
     forwards: Forwards,
 }
 
@@ -183,7 +185,8 @@ impl Flood {
             self.loops.remove(&node);
         }
 
-        if self.messages > MESSAGES_MAX + messages_of(world.history().len() - self.operations[0], world) {
+        let of_operations = messages_of(world.history().len() - self.operations[0], world);
+        if self.messages > MESSAGES_MAX + of_operations + 2 * self.exchange.piled_up {
             self.fail_for_endless(world, &format!("{} messages at one instant", thousands(self.messages)));
         }
     }
@@ -284,26 +287,23 @@ impl Flood {
 
     /// Records the flood of an interrupted test.
     pub(super) fn explain_interruption(&self, world: &mut World) {
-        let Exchange { messages, forwards, .. } = &self.exchange;
-        let is_flood =
-            *messages > SAMPLE_AFTER && (forwards.are_circling() || self.delays.sum() > Duration::ZERO);
-        if world.is_abandoned() && is_flood {
+        let messages = self.exchange.messages;
+        if world.is_abandoned() && messages > SAMPLE_AFTER && self.delays.sum() > Duration::ZERO {
             let (node, kind) = self.main_sender(world);
             let reason =
-                format!("nodes may send without end: {} messages without a rest{kind}", thousands(*messages));
+                format!("nodes may send without end: {} messages without a rest{kind}", thousands(messages));
             world.waits_mut().flood =
                 Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
         }
     }
 
-    /// Whether a complete test has ended in an exchange that is too long for one operation. The clock is then held.
-    pub(super) fn outlasts_test(&mut self, world: &World) -> bool {
+    /// Holds the clock from now on, if the test has ended in an exchange that is too long for one operation.
+    pub(super) const fn end_test(&mut self) {
         self.is_after_test = self.exchange.messages > MESSAGES_PER_OPERATION;
-        self.is_undecided(world)
     }
 
     /// Whether the nodes have to run on, because the exchange that has outlasted the test goes on.
-    pub(super) fn is_undecided(&self, world: &World) -> bool {
+    pub(super) fn needs_more_steps(&self, world: &World) -> bool {
         self.is_after_test && self.exchange.messages > 0 && world.failure().is_none() && !world.is_abandoned()
     }
 
@@ -333,12 +333,16 @@ impl Flood {
         world.network().network.skips_latency =
             (is_held && !is_resting) || (has_local_latency && self.exchange.messages > SKIP_LATENCY_AFTER);
 
-        // Timers go on while messages from before the hold are in transit.
+        let instant = if is_held { Duration::ZERO } else { world.settings().latency.mean.min(INSTANT_MAX) };
         if is_held && !is_resting && last_due <= now + LATENCY_MIN {
             self.count_held_step(world, messages);
-        } else if next > now + LATENCY_MIN
-            && next >= self.instant + world.settings().latency.mean.min(INSTANT_MAX)
-        {
+            return next;
+        }
+        if is_held && !is_resting {
+            // Timers go on while messages from before the hold are in transit.
+            self.exchange.piled_up += messages as usize;
+        }
+        if next > now + LATENCY_MIN && next >= self.instant + instant {
             self.begin_instant(next, world.history().len());
         }
         next

@@ -137,10 +137,13 @@ pub(crate) fn run_with(
         output.stderr.end_line(test.now, world);
     }
     world.waits_mut().has_connected_nodes = test.tracer.has_connected_nodes;
+    world.waits_mut().uses_sockets = test.tracer.sockets.are_used();
     world.waits_mut().outside_peers = test.tracer.sockets.outside_peers();
     world.waits_mut().crossing = test.tracer.sockets.crossing_note();
     world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
-    let result = result.and_then(|()| test.examine_exchange(world, &mut each_turn));
+    if result.is_ok() {
+        test.examine_exchange(world, &mut each_turn);
+    }
     test.flood.explain_interruption(world);
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
@@ -324,23 +327,20 @@ impl Test<'_> {
     }
 
     fn is_over(&self, world: &World) -> bool {
-        world.is_over() && !self.flood.is_undecided(world)
+        world.is_over() && !self.flood.needs_more_steps(world)
     }
 
     /// Finds out whether an exchange of messages that has outlasted the test ever ends.
-    fn examine_exchange(
-        &mut self,
-        world: &mut World,
-        each_turn: &mut dyn FnMut(&World, Instant),
-    ) -> io::Result<()> {
-        if self.flood.outlasts_test(world) {
+    fn examine_exchange(&mut self, world: &mut World, each_turn: &mut dyn FnMut(&World, Instant)) {
+        self.flood.end_test();
+        if self.flood.needs_more_steps(world) {
             self.trap = ClockTrap::set();
-            let failure = world.run_after_test(|world| self.drive(world, each_turn));
+            // The test is complete, so only a flood counts, and no crash or error.
+            let failure = world.run_after_test(|world| drop(self.drive(world, each_turn)));
             self.trap.release();
             world.waits_mut().flood =
-                failure?.filter(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT));
+                failure.filter(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT));
         }
-        Ok(())
     }
 
     fn count_busy_time(&self, world: &mut World, until: Instant) {

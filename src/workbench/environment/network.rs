@@ -214,7 +214,7 @@ pub struct Network {
     due: Vec<Instant>,
     /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
-    /// Whether new messages take a microsecond in place of their latency. They still overtake no earlier message.
+    /// Whether new messages take a microsecond in place of their latency. They still wait for earlier messages.
     pub(crate) skips_latency: bool,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,
@@ -259,7 +259,7 @@ impl Network {
             if self.skips_latency {
                 // Only the local latency has the times of each link.
                 let earlier = self.due.get(link).copied().unwrap_or(self.last_due);
-                latency = (earlier - now).max(Duration::from_micros(1));
+                latency = latency.min(earlier - now).max(Duration::from_micros(1));
             }
             if let Some(due) = self.due.get_mut(link) {
                 *due = (now + latency).max(*due);

@@ -15,9 +15,7 @@ use crate::workbench::world::World;
 pub(crate) const COST_LIMIT: &str = "messages before a response";
 
 /// The names of the limits for nodes that send without end: in reaction to messages, and in a loop.
-#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only the tracer and searches use it"))]
 pub(crate) const STORM_LIMIT: &str = "messages at one instant";
-#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only the tracer and searches use it"))]
 pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
 
 impl Results {

@@ -109,7 +109,7 @@ fn failed_final_phase(history: &[Invocation]) -> Option<String> {
         finals.into_iter().find(|invocation| !checked.contains(&invocation.node))?;
     Some(match *node {
         UNKNOWN_NODE => format!("no final {} succeeded, so the final state was not checked", operation.f),
-        node => format!("n{node} answered no final {}, so its state was not checked", operation.f),
+        node => format!("no final {} of n{node} succeeded, so its state was not checked", operation.f),
     })
 }
 

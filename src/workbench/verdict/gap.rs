@@ -283,7 +283,7 @@ impl fmt::Display for Gap {
             Self::MissedFault(fault) => {
                 write!(
                     f,
-                    "{NEVER_INJECTED}{}; run more seeds, or name fewer faults in --nemesis",
+                    "{NEVER_INJECTED}{}; run more seeds, or check that these settings allow it",
                     fault.name()
                 )
             }
@@ -390,8 +390,9 @@ impl Gaps {
         })
     }
 
-    /// Whether the last line of a pass has to mention the gaps. Only `is_strict` doubts a test of messenger's own nodes.
+    /// Whether the last line of a pass has to mention the gaps. Without `--strict`, [`Gap::OwnNode`] does not count.
     pub(crate) fn qualify_pass(&self, is_strict: bool) -> bool {
+        // In a file, that gap is only a sentence.
         self.iter().any(|gap| is_strict || gap.to_string() != Gap::OwnNode.to_string())
     }
 

@@ -38,10 +38,10 @@ pub(super) fn reached_nodes(world: &World, action: &Action) -> BTreeSet<usize> {
     reached
 }
 
-/// Whether nodes can depend on each other by sockets or files. In real time, the driver does not always see that.
+/// Whether nodes can depend on each other by sockets. In real time, the driver does not always see them.
 fn has_unseen_calls(world: &World) -> bool {
     let waits = world.waits();
     waits.has_connected_nodes
-        || waits.reaches_machine
+        || waits.uses_sockets
         || (waits.is_real_time && world.journal().servers.sent == 0)
 }

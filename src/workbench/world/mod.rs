@@ -260,12 +260,9 @@ impl World {
         }
     }
 
-    /// Lets a driver `run` the nodes on after a complete test, whose records stay as they are. Returns a failure of that time.
+    /// Lets a driver `run` the nodes on after a complete test, whose history and journal stay. Returns a failure of that time.
     #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
-    pub(crate) fn run_after_test(
-        &mut self,
-        run: impl FnOnce(&mut Self) -> io::Result<()>,
-    ) -> io::Result<Option<Failure>> {
+    pub(crate) fn run_after_test(&mut self, run: impl FnOnce(&mut Self)) -> Option<Failure> {
         use std::mem::{replace, take};
 
         let (now, unrecorded) = (self.now(), self.journal().without_record());
@@ -274,15 +271,14 @@ impl World {
             (take(&mut self.cluster.protocol_errors), take(&mut self.polling), take(&mut self.waits));
 
         self.is_after_test = true;
-        let result = run(self);
+        run(self);
         self.is_after_test = false;
 
         let reaches_machine = self.waits.reaches_machine;
         (self.cluster.now, self.cluster.journal) = (now, journal);
         (self.cluster.protocol_errors, self.polling, self.waits) = records;
         self.waits.reaches_machine |= reaches_machine;
-        let failure = self.cluster.failure.take().map(|failure| Failure { at: now, ..failure });
-        result.map(|()| failure)
+        self.cluster.failure.take().map(|failure| Failure { at: now, ..failure })
     }
 
     /// Whether the test is over.

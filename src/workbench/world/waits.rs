@@ -19,6 +19,8 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
+    /// Whether a node has used TCP or UDP in virtual time.
+    pub(crate) uses_sockets: bool,
     /// The nodes that were seen with TCP or UDP sockets while their response to `init` was late.
     pub(crate) starting_servers: BTreeSet<usize>,
     /// Whether a node has changed a file outside its data folder, or has used a socket with an address.

@@ -246,7 +246,7 @@ impl<'a, O: Observer> Search<'a, O> {
         }
 
         let run = self.runner.run(plan.clone());
-        let has_failed = run.results.verdict == Verdict::Invalid || run.world.failure().is_some();
+        let has_failed = run.results.verdict == Verdict::Invalid || run.results.failure.is_some();
         // A test that has changed the machine is not repeated: the second run would find the files of the
         // first. The reduction still repeats a failure with new starts.
         let can_repeat = run.has_copies() && !run.world.waits().reaches_machine && !self.runner.is_stopped();

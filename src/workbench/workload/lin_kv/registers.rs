@@ -123,14 +123,18 @@ impl Generator for Registers {
     fn completed(&mut self, client: usize, invocation: &Invocation) {
         let Some(operation) = register_operation(invocation) else { return };
         let is_cas = matches!(operation.action, Action::Cas { .. });
-        self.has_missed_key |=
-            is_cas && invocation.error == Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST));
+        let key = &mut self.keys[client / self.group_size];
+        // A node can also return error 22 for a missing key.
+        let is_refused = matches!(
+            invocation.error,
+            Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED))
+        );
+        self.has_missed_key |= is_cas && is_refused && operation.key != key.name;
         if operation.completion != Completion::Ok {
             return;
         }
 
         self.has_swapped |= is_cas;
-        let key = &mut self.keys[client / self.group_size];
         if operation.key == key.name {
             key.value = operation.value_after();
         }
