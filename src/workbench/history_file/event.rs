@@ -76,9 +76,7 @@ impl Event {
                 ("f", other) => event.f = Some(other.to_string().into()),
                 ("value", value) => event.value = value,
                 ("time", value) => event.time = Some(time(&value)?),
-                ("node", Data::Text(name)) => {
-                    event.node = name.strip_prefix('n').and_then(|number| number.parse().ok());
-                }
+                ("node", Data::Text(name)) if node_number(&name).is_some() => event.node = node_number(&name),
                 ("error", value) => event.error = Some(reason(value)),
                 ("final" | "final?", value) => event.is_final = value == Data::Bool(true),
                 ("probe" | "probe?", value) => event.is_probe = value == Data::Bool(true),
@@ -114,6 +112,10 @@ impl Event {
     pub(super) fn key(&self) -> Option<&Data> {
         self.more.iter().find(|(name, key)| &**name == "key" && *key != Data::Null).map(|(_, key)| key)
     }
+}
+
+fn node_number(name: &str) -> Option<usize> {
+    name.strip_prefix('n')?.parse().ok()
 }
 
 /// Reads the type of an event. Returns `None` for an invocation.

@@ -9,22 +9,24 @@ use super::shape;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
 
-/// Returns the fields of an event's value, followed by the other fields of the event, except its `key`.
-pub(super) fn body(value: Data, event: &Event) -> Data {
-    let is_of_recorder =
-        |name: &str| matches!(name, "key" | "exception") || (name == "client" && event.client().is_some());
-    let mut body = shape::fields(value, None);
-    for (name, value) in event.more.iter().filter(|(name, _)| !is_of_recorder(name)) {
-        add_field(&mut body, name, value);
+/// Returns the fields of an event's value, followed by the other fields of the event.
+///
+/// In a file that `is_own`, `node` is no field of the workload.
+pub(super) fn body(value: Data, event: &Event, is_own: bool) -> Data {
+    let mut body = shape::fields(value, event.key().filter(|_| event.completion.is_none()));
+
+    let has_own_client = event.client().is_some();
+    for (name, value) in &event.more {
+        match (&**name, value) {
+            ("exception", _) | ("key", Data::Null) => {}
+            ("client", _) if has_own_client => {}
+            _ => add_field(&mut body, name, value),
+        }
+    }
+    if let Some(node) = event.node.filter(|_| !is_own && !has_own_client) {
+        add_field(&mut body, "node", &format!("n{node}").as_str().into());
     }
     body
-}
-
-/// Adds the `key` beside the value of a completion to its body, unless the request has that key.
-pub(super) fn add_new_key(event: &mut Event, request: &Data) {
-    if let Some(key) = event.key().filter(|&key| Some(key) != request.get("key")).cloned() {
-        add_field(&mut event.value, "key", &key);
-    }
 }
 
 /// A field of the value wins over one beside it.
@@ -66,4 +68,17 @@ pub(super) fn split_pair(event: &mut Event) {
     }
     event.more.retain(|(name, _)| &**name != "key");
     event.more.push(("key".into(), key));
+}
+
+/// Refuses an `ok` whose pair had another key than that of its `request`.
+pub(super) fn check_key(event: &Event, request: &Data) -> Result<(), InvalidEvent> {
+    let (Some(own), Some(expected), Some(Completion::Ok)) =
+        (event.key(), request.get("key"), event.completion)
+    else {
+        return Ok(());
+    };
+    if own == expected || expected.item(0).is_some_and(|outer| *outer == *own) {
+        return Ok(());
+    }
+    Err(InvalidEvent::new(format!("the key of the invocation, {expected}"), own))
 }

@@ -241,13 +241,14 @@ fn columns(line: u64, text: &str) -> Result<(Members, &str), ReadError> {
 /// before an error.
 fn check_rest(line: u64, members: &Members, rest: &str) -> Result<(), ReadError> {
     let [process, kind] = [0, 1].map(|column| members[column].1.as_text().unwrap_or_default());
-    let has_result = ["invoke", "ok"].iter().any(|name| name.eq_ignore_ascii_case(kind));
+    let has_result =
+        ["invoke", "ok"].iter().any(|name| name.eq_ignore_ascii_case(kind.trim_start_matches(':')));
     let (space, words) =
         rest.split_at(rest.find(|c: char| !c.is_whitespace() && c != ',').unwrap_or(rest.len()));
     if words.is_empty() || space.contains('\t') || !has_result || process == "nemesis" {
         return Ok(());
     }
-    let expected = "the line to end after its value; write a key and a value as [key value]";
+    let expected = "the line to end after its value, such as [key value], or a tab before further text";
     Err(ReadError::malformed(line, expected, format!("`{}`", excerpt(words.trim_end()))))
 }
 

@@ -129,7 +129,7 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Values {
     Any,
-    /// Each is `[key value]`, as `jepsen.independent` writes it. Only a workload program cannot recognise that.
+    /// Each is `[key value]`, as `jepsen.independent` writes it. The built-in workloads recognise such pairs themselves.
     Independent,
 }
 

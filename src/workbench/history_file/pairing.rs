@@ -47,6 +47,8 @@ pub(super) struct Pairing<'a> {
     form: Form,
     values: Values,
     has_only_pairs: bool,
+    /// Whether messenger has written the file.
+    is_own: bool,
     /// The workload's names of operations.
     kinds: Vec<&'static str>,
     pub(super) memory: Memory,
@@ -109,6 +111,7 @@ impl<'a> Pairing<'a> {
             form: properties(workload).form,
             values,
             has_only_pairs: true,
+            is_own: false,
             kinds: workload.operations(),
             memory: Memory::new(workload),
             names: Names::default(),
@@ -149,8 +152,7 @@ impl<'a> Pairing<'a> {
         }
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = match self.form {
-            // `push` adds the key, which belongs to the request.
-            Form::Fields => fields::body(value, &event),
+            Form::Fields => fields::body(value, &event, self.is_own),
             _ => shape::with_key(self.workload, value, event.key(), &self.names),
         };
         if let Some(step) = step {
@@ -175,14 +177,16 @@ impl<'a> Pairing<'a> {
     }
 
     /// Removes the version of `history.jsonl` from its first record, and refuses another one.
-    pub(super) fn take_version(&self, members: &mut Members) -> Result<(), InvalidEvent> {
+    pub(super) fn take_version(&mut self, members: &mut Members) -> Result<(), InvalidEvent> {
         let position =
             |wanted: &str| members.iter().position(|(name, _)| name.trim_start_matches(':') == wanted);
+        let Some(index) = position("version").filter(|_| self.first.is_none()) else { return Ok(()) };
+        self.is_own =
+            index + 1 == members.len() && position("index") == Some(0) && position("node").is_some();
         // For a workload program, the file of another tool can have this field too.
-        let is_own = !matches!(self.form, Form::Fields) || position("client").is_some();
-        let Some(index) = position("version").filter(|_| is_own && self.first.is_none()) else {
+        if matches!(self.form, Form::Fields) && !self.is_own {
             return Ok(());
-        };
+        }
         match members.remove(index).1 {
             Data::Int(version) if version != VERSION => {
                 let remark = if version > VERSION { ", which needs a newer messenger" } else { "" };
@@ -293,15 +297,9 @@ impl<'a> Pairing<'a> {
     }
 
     /// Adds an open operation for its first event.
-    fn push(
-        &mut self,
-        process: Option<usize>,
-        f: &'static str,
-        mut event: Event,
-    ) -> Result<(), InvalidEvent> {
+    fn push(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
         match self.form {
             Form::Registers => self.key_check.add(f, &event),
-            Form::Fields => event.value = shape::fields(mem::take(&mut event.value), event.key()),
             Form::Queues => {
                 let drain = process.and_then(|process| self.outer.get(&process));
                 let of_drain = drain.and_then(|&index| self.queue_keys[index]);
@@ -346,8 +344,8 @@ impl<'a> Pairing<'a> {
             {
                 *key = key.is_none_or(|key| key == own).then_some(own);
             }
-            if let Form::Fields = self.form {
-                fields::add_new_key(&mut event, &self.history[index].operation.value);
+            if let (Form::Fields, Values::Independent) = (self.form, self.values) {
+                fields::check_key(&event, &self.history[index].operation.value)?;
             }
             (index, event.value)
         } else {

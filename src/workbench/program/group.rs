@@ -8,7 +8,7 @@ use super::requests;
 use crate::json::text::beginning;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::linearizable::stepped::{
-    Judged, Limit, Object, Source, State, Stepped, Stuck,
+    CONFIGURATION_MEBIBYTES_MAX, Judged, Limit, Object, RESULT_MEBIBYTES_MAX, Source, State, Stepped, Stuck,
 };
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names};
@@ -132,16 +132,18 @@ impl<'a> Group<'a> {
             || "without a key".to_owned(),
             |key| format!("on key {}", beginning(key, SHOWN_MAX)),
         );
+        let advice = match (source, limit) {
+            (Source::Test, _) => ": use more keys, or a smaller state",
+            (Source::Recording, Limit::Memory) => ": let the model keep a smaller state",
+            (Source::Recording, _) => "",
+        };
         let limit = match limit {
-            Limit::Memory(mebibytes) => format!("of {mebibytes} MiB of states"),
+            Limit::Memory => format!("of {RESULT_MEBIBYTES_MAX} MiB of states"),
+            Limit::Configurations => format!("of {CONFIGURATION_MEBIBYTES_MAX} MiB of tried orders"),
             Limit::Results(count) => format!("after {} calls of step", thousands(count)),
         };
-        let advice = match source {
-            Source::Test => "use more keys, or a smaller state",
-            Source::Recording => "let the model keep a smaller state",
-        };
         format!(
-            "the search for an order of the operations {which} reached its limit {limit}: {advice}{suspect}"
+            "the search for an order of the operations {which} reached its limit {limit}{advice}{suspect}"
         )
     }
 }

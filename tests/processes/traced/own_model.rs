@@ -84,7 +84,7 @@ fn a_recorded_operation_becomes_the_bodies_of_a_test() {
         ),
         (
             [":type :invoke :f :a :key 3 :value {:b 1 :type 2}", ":type :ok :f :a :key 3 :value {7 8}"],
-            r#"[{"type": "a", "key": 3, "b": 1}, {"type": "a_ok", "7": 8}]"#,
+            r#"[{"type": "a", "key": 3, "b": 1}, {"type": "a_ok", "7": 8, "key": 3}]"#,
         ),
     ] {
         let step = "{'wrong': json.dumps([call['request'], call['response']])}";
@@ -135,7 +135,7 @@ fn an_operation_fits_if_one_of_its_states_leads_to_an_order() {
         ("[1, 3]", 1, "another value"),
         ("{'a': 1}, 'state': None", 255, r#"expected a list in "states""#),
         ("[]", 255, r#"the list "states" is empty"#),
-        ("list(range(3, 400_003))", 2, "reached its limit after 400,000 calls of step: let the model keep"),
+        ("list(range(3, 400_003))", 2, "reached its limit after 400,000 calls of step"),
     ] {
         let step = format!("{{'states': {states}}} if call['request']['type'] == 'toss' else ({REGISTER})");
         let Some(root) = &with_history(&step, history) else { return };
@@ -208,14 +208,13 @@ for line in sys.stdin:
 
 #[test]
 fn step_gets_the_fields_beside_the_value() {
-    let history = "{:process 0 :type :invoke :f :a :value {:b 1} :b 2 :version 7 :index 0 :time 0}\n\
+    let history = "{:process 0 :type :invoke :f :a :value {:b 1} :b 2 :version 7 :node \"n3\" :index 0 :time 0}\n\
                    {:process 0 :type :ok :f :a :value 3 :token 7 :key 5 :index 1 :time 1}\n";
     let Some(root) = &with_history("{'wrong': json.dumps([call['request'], call['response']])}", history)
     else {
         return;
     };
-    let bodies =
-        r#"[{"type": "a", "b": 1, "version": 7}, {"type": "a_ok", "value": 3, "token": 7, "key": 5}]"#;
+    let bodies = r#"[{"type": "a", "b": 1, "version": 7, "node": "n3"}, {"type": "a_ok", "value": 3, "token": 7, "key": 5}]"#;
     assert_has(&run_in(root, &format!("{CHECK} --report page"), 1), &[bodies]);
     assert!(!fs::read_to_string(root.join("page/index.html")).unwrap().contains("messenger logs"));
 }
@@ -231,6 +230,9 @@ fn independent_keys_divide_the_history() {
 
     fs::write(root.join("history"), format!("{history}1 :invoke :get [2 nil]\n1 :ok :get [2 7]\n")).unwrap();
     assert_has(&run_in(root, independent, 1), &["another value"]);
+    fs::write(root.join("history"), format!("{history}1 :invoke :get [2 nil]\n1 :ok :get [3 nil]\n"))
+        .unwrap();
+    assert_has(&run_in(root, independent, 254), &["line 10", "the key of the invocation"]);
     fs::write(root.join("history"), format!("{history}1 :invoke :get nil\n")).unwrap();
     assert_has(&run_in(root, independent, 254), &["line 9", "[key value]"]);
     assert!(!run_in(root, CHECK, 1).contains("--independent"));

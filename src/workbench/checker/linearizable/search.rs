@@ -16,6 +16,9 @@ use crate::workbench::checker::Interval;
 /// Number of operations in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
+/// The memory of a configuration in a table that is half full, apart from its words and counts.
+const ENTRY_BYTES: usize = 256;
+
 /// The object whose operations need an order.
 pub(super) trait Model: Sized {
     type Operation: Copy;
@@ -65,8 +68,8 @@ pub(super) struct Search<M: Model> {
     pub(super) first: usize,
     /// For each configuration that was entered: the values of `used` at that time.
     entered: HashMap<Configuration<M::State>, Visits>,
-    /// Number of these values.
-    visits: usize,
+    /// An estimate of the memory of `entered`.
+    pub(super) stored_bytes: usize,
     pub(super) steps_left: u64,
 }
 
@@ -114,7 +117,7 @@ impl<M: Model> Search<M> {
             state: initial,
             first: 0,
             entered: HashMap::new(),
-            visits: 0,
+            stored_bytes: 0,
             steps_left: steps,
         }
     }
@@ -194,16 +197,6 @@ impl<M: Model> Search<M> {
         self.successful.get(choice).copied().filter(|&operation| self.may_come_next(operation))
     }
 
-    /// An estimate of the memory of the stored configurations.
-    #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only workload programs need it"))]
-    pub(super) fn stored_bytes(&self) -> usize {
-        /// An entry of a table that is half full, and its allocations.
-        const CONFIGURATION_BYTES: usize = 256;
-
-        self.entered.len() * CONFIGURATION_BYTES
-            + self.visits * (size_of::<Box<[usize]>>() + size_of_val(&*self.used))
-    }
-
     pub(super) fn spend_steps(&mut self, steps: usize) {
         self.steps_left = self.steps_left.saturating_sub(steps as u64);
     }
@@ -267,7 +260,8 @@ impl<M: Model> Search<M> {
     /// state, and did not use more indeterminate operations of any group.
     fn enter(&mut self) -> bool {
         let full_words = self.first / WORD;
-        let words = self.is_placed[full_words..self.words()].into();
+        let words: Box<[u64]> = self.is_placed[full_words..self.words()].into();
+        let entry_bytes = ENTRY_BYTES + size_of_val(&*words);
         let visits = self.entered.entry(Configuration { full_words, words, state: self.state }).or_default();
 
         let covering =
@@ -279,7 +273,8 @@ impl<M: Model> Search<M> {
 
         let compared = visits.len();
         visits.push(self.used[..].into());
-        self.visits += 1;
+        self.stored_bytes +=
+            size_of_val(&*self.used) + if compared == 0 { entry_bytes } else { size_of::<Box<[usize]>>() };
         self.spend_steps(compared);
         true
     }

@@ -26,7 +26,7 @@ pub(super) struct DeadEnd {
 /// What a search has used up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exhausted {
-    /// Its steps, or the results of the function.
+    /// Its steps. The search also gives them up when the function may have no further result.
     Steps,
     /// The memory for configurations.
     Memory,
@@ -67,7 +67,7 @@ type Rank = (usize, Reverse<usize>, usize);
 
 impl Search<Function<'_, '_>> {
     fn is_full(&self) -> bool {
-        self.stored_bytes() > CONFIGURATION_MEBIBYTES_MAX << 20
+        self.stored_bytes > CONFIGURATION_MEBIBYTES_MAX << 20
     }
 
     fn next_states(&mut self, operation: Operation, state: State) -> &[State] {

@@ -63,7 +63,7 @@ pub(super) fn fits_as_invoked(operations: &[Operation], steps: &mut Steps<'_>) -
         && operations.iter().try_fold(0, place).is_some()
 }
 
-/// Whether one of `tries_left` guesses has found an order.
+/// Whether a guess has found an order. `tries_left` limits the guesses.
 pub(super) fn finds_order(operations: &[Operation], steps: &mut Steps<'_>, tries_left: usize) -> bool {
     let (indeterminate, mut successful): (Vec<Operation>, Vec<_>) =
         operations.iter().partition(|operation| operation.is_indeterminate);

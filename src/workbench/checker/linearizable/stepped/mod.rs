@@ -18,14 +18,14 @@ pub(crate) use self::steps::{Object, Operation, State, Stepped};
 pub(crate) const STATES_MAX: usize = 20_000;
 
 /// Maximum size of the new results in the complete search, and of the configurations that it stores.
-const RESULT_MEBIBYTES_MAX: usize = 256;
-const CONFIGURATION_MEBIBYTES_MAX: usize = 512;
+pub(crate) const RESULT_MEBIBYTES_MAX: usize = 256;
+pub(crate) const CONFIGURATION_MEBIBYTES_MAX: usize = 512;
 
 /// Maximum steps of the complete search of a test, and its maximum guesses. Most of them use known results of the function.
 const TRIES_MAX: u64 = 10_000_000;
 const GUESSES_MAX: usize = 100_000;
 
-/// A recording has this many times the limits of a test, and once more for each of this many operations.
+/// The factor from the limits of a test to those of a recording. It grows by 1 for each 1,000 operations of a key.
 const FACTOR_OF_RECORDING: usize = 20;
 const OPERATIONS_PER_FACTOR: usize = 1_000;
 
@@ -48,8 +48,8 @@ pub(crate) enum Order {
 pub(crate) enum Limit {
     /// With the results that the complete search has used.
     Results(usize),
-    /// With its mebibytes.
-    Memory(usize),
+    Memory,
+    Configurations,
 }
 
 /// Searches for an order of operations, which are in the order of their requests.
@@ -79,8 +79,8 @@ pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, sour
         }
         (ending, dead_end) => {
             let limit = match ending {
-                Err(Exhausted::Memory) => Limit::Memory(CONFIGURATION_MEBIBYTES_MAX),
-                _ if steps.is_full() => Limit::Memory(RESULT_MEBIBYTES_MAX),
+                Err(Exhausted::Memory) => Limit::Configurations,
+                _ if steps.is_full() => Limit::Memory,
                 _ => Limit::Results(search.states - steps.states_left),
             };
             Order::LimitReached(limit, dead_end.map(|dead_end| Judged::of(&dead_end, &steps)))

@@ -7,6 +7,9 @@ use smallvec::SmallVec;
 
 use crate::workbench::checker::Interval;
 
+/// The memory of a result in the tables, apart from its text.
+const RESULT_BYTES: usize = 200;
+
 /// The number of a state. The first state is 0.
 pub(crate) type State = usize;
 
@@ -75,11 +78,15 @@ impl<'a> Steps<'a> {
     /// Allows further results in this phase.
     pub(super) fn extend_phase(&mut self, budget: Budget) {
         self.states_left = budget.states;
-        self.bytes_max = self.object.bytes() + budget.bytes;
+        self.bytes_max = self.bytes() + budget.bytes;
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.object.bytes() > self.bytes_max
+        self.bytes() > self.bytes_max
+    }
+
+    fn bytes(&self) -> usize {
+        self.object.bytes() + self.known.len() * RESULT_BYTES
     }
 
     /// Returns the next states, or none if the operation is wrong. Returns `None` at the limit.

@@ -186,10 +186,7 @@ fn the_guess_does_not_use_up_the_memory_of_the_complete_search() {
     let history = history_of(pushes.chain([(Action::Pop(None), 20, 21)]));
     let limit = RESULT_MEBIBYTES_MAX << 20;
     assert!(matches!(check_with_size(&history, false, limit / 5).0, Order::Impossible(_)));
-    assert!(matches!(
-        check_with_size(&history, false, limit).0,
-        Order::LimitReached(Limit::Memory(RESULT_MEBIBYTES_MAX), _)
-    ));
+    assert!(matches!(check_with_size(&history, false, limit).0, Order::LimitReached(Limit::Memory, _)));
 }
 
 fn check_recording(history: &History) -> (Order, usize) {
@@ -227,7 +224,7 @@ fn the_configurations_of_a_recording_have_a_limit() {
     let mut queue =
         Queue { history: &history, takes_any: false, states: vec![Vec::new()], calls: 0, state_bytes: 0 };
     let mut steps = Steps::new(&mut queue);
-    steps.begin_phase(Budget { states: STATES_MAX, bytes: usize::MAX });
+    steps.begin_phase(Budget { states: STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 });
 
     // Each configuration has a count for each of these, although they begin too late for any order.
     let interval = Interval { invoked: Instant::from_micros(9), completed: Instant::END };
