@@ -42,9 +42,12 @@ const MESSAGES_MAX: usize = 50_000;
 const RECENT_INSTANTS: usize = 4;
 const MESSAGES_PER_OPERATION: usize = 100;
 
-/// The network rests if it is empty for longer than a message takes. A runtime can sleep a few microseconds before it runs
-/// a handler, as that of Go does.
-const REST: Duration = TIME_PER_MESSAGE;
+/// The network rests if it is empty for longer than this.
+const REST: Duration = Duration::from_micros(10);
+
+/// The same for requests that have just circled in a hold. A runtime can stop them for some milliseconds, as that of Go
+/// does while a goroutine waits for a processor.
+const REST_OF_CIRCLE: Duration = Duration::from_millis(10);
 
 /// Messages without a rest after which the local latency is skipped.
 const SKIP_LATENCY_AFTER: usize = 2_000;
@@ -91,6 +94,7 @@ pub(super) struct Flood {
     exchange: Exchange,
     /// Whether the test is over, and the nodes run on until the network rests.
     is_after_test: bool,
+    is_held: bool,
     /// The beginning of this instant, and its messages.
     instant: Instant,
     messages: usize,
@@ -112,7 +116,26 @@ struct Exchange {
     held_steps: usize,
     /// The messages that have waited in a hold for earlier ones. They arrive together, and each can get a response.
     piled_up: usize,
+    /// The requests since the network was last empty, and the time until which they count as circling.
     forwards: Forwards,
+    circles_until: Instant,
+}
+
+impl Exchange {
+    /// Adds a wait that ends `at`, and in which the network is `empty` for so long. Returns whether the network rests.
+    fn wait(&mut self, empty: Duration, at: Instant, is_held: bool) -> bool {
+        self.empty_for += empty;
+        if self.empty_for <= REST {
+            return false;
+        }
+        if is_held && at < self.circles_until {
+            // A timer sends its next round after such a pause, so only requests that circle again prolong the hold.
+            self.forwards = Forwards::default();
+            return false;
+        }
+        *self = Self::default();
+        true
+    }
 }
 
 /// Consecutive turns in which a node wrote much and did not wait.
@@ -132,14 +155,29 @@ pub(super) enum TurnEnd {
 
 impl Flood {
     /// Counts a line that a node wrote.
-    pub(super) fn count(&mut self, node: usize, line: &[u8]) {
-        if self.count_message()
-            && let Ok(message) = serde_json::from_slice::<Message>(line)
-        {
+    pub(super) fn count(&mut self, now: Instant, node: usize, line: &[u8]) {
+        let is_sampled = self.count_message();
+        let is_compared = self.is_held || self.is_overloaded();
+        if !is_sampled && !is_compared {
+            return;
+        }
+
+        let Ok(message) = serde_json::from_slice::<Message>(line) else { return };
+        if is_sampled {
             let kind = message.body.get("type").and_then(|kind| kind.as_str()).unwrap_or_default();
             self.add_sample(node, &excerpt(kind).to_string());
-            self.exchange.forwards.add(message);
         }
+        if is_compared {
+            self.exchange.forwards.add(now, message);
+            if self.exchange.forwards.are_circling() {
+                self.exchange.circles_until = now + REST_OF_CIRCLE;
+            }
+        }
+    }
+
+    /// Whether a long exchange goes on, and the cost of messages has recently delayed the clock.
+    fn is_overloaded(&self) -> bool {
+        self.exchange.messages > SAMPLE_AFTER && self.delays.sum() > Duration::ZERO
     }
 
     /// Counts a segment or a datagram of this type.
@@ -287,11 +325,12 @@ impl Flood {
 
     /// Records the flood of an interrupted test.
     pub(super) fn explain_interruption(&self, world: &mut World) {
-        let messages = self.exchange.messages;
-        if world.is_abandoned() && messages > SAMPLE_AFTER && self.delays.sum() > Duration::ZERO {
+        if world.is_abandoned() && self.is_overloaded() {
             let (node, kind) = self.main_sender(world);
-            let reason =
-                format!("nodes may send without end: {} messages without a rest{kind}", thousands(messages));
+            let reason = format!(
+                "nodes may send without end: {} messages without a rest{kind}",
+                thousands(self.exchange.messages)
+            );
             world.waits_mut().flood =
                 Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
         }
@@ -313,7 +352,8 @@ impl Flood {
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         let has_fault =
             world.faults().iter().filter(|fault| can_stop_nodes(fault)).any(|fault| fault.to.is_none());
-        let is_held = self.is_after_test || (!has_fault && self.may_hold(world));
+        let is_held = self.is_after_test || (!has_fault && self.may_hold(world, now));
+        self.is_held = is_held;
         self.client_messages = world.journal().clients.sent;
 
         let (messages, wait) = (mem::take(&mut self.uncharged), due - now);
@@ -324,11 +364,7 @@ impl Flood {
         }
 
         let last_due = world.network().network.last_due;
-        self.exchange.empty_for += due - now.max(last_due);
-        let is_resting = self.exchange.empty_for > REST;
-        if is_resting {
-            self.exchange = Exchange::default();
-        }
+        let is_resting = self.exchange.wait(due - now.max(last_due), due, is_held);
         let has_local_latency = world.settings().latency.spread == Distribution::Local;
         world.network().network.skips_latency =
             (is_held && !is_resting) || (has_local_latency && self.exchange.messages > SKIP_LATENCY_AFTER);
@@ -349,13 +385,13 @@ impl Flood {
     }
 
     /// Whether the exchange is long, and holding the clock does not keep a correct node from ending it.
-    fn may_hold(&self, world: &World) -> bool {
+    fn may_hold(&self, world: &World, now: Instant) -> bool {
         if self.exchange.messages <= HOLD_AFTER {
             return false;
         }
-        let are_circling = self.exchange.forwards.are_circling();
+        let are_circling = now < self.exchange.circles_until;
         if world.settings().latency.mean > Latency::LOCAL.mean {
-            return are_circling && self.delays.sum() > Duration::ZERO;
+            return are_circling;
         }
         let has_client_traffic = self.client_messages < world.journal().clients.sent;
         are_circling || !(has_client_traffic || world.awaits_response())

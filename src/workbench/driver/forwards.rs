@@ -1,12 +1,14 @@
 //! Recognises nodes that forward the same requests in a circle.
 
-use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// Maximum requests of a sample. The next one starts a new sample.
+use crate::time::Instant;
+
+/// Maximum requests that are compared. The next one starts a new comparison.
 const REQUESTS_MAX: usize = 10_000;
 
 /// A line of a node.
@@ -17,19 +19,20 @@ pub(super) struct Message {
     pub(super) body: Map<String, Value>,
 }
 
-/// A sample of the requests of one exchange.
+/// Recent requests. Each is a hash of its body without the `msg_id`.
 #[derive(Default)]
 pub(super) struct Forwards {
-    /// The hashes of each body without its `msg_id`, together with its sender, and together with its receiver.
-    sent: BTreeSet<u64>,
+    /// When each link first had each request.
+    sent: BTreeMap<u64, Instant>,
+    /// Each request, together with its receiver.
     received: BTreeSet<u64>,
     requests: usize,
-    /// The requests whose sender has already sent and received their body.
+    /// The requests that their link had at an earlier time, and that their sender has received.
     repeats: usize,
 }
 
 impl Forwards {
-    pub(super) fn add(&mut self, Message { src, dest, mut body }: Message) {
+    pub(super) fn add(&mut self, now: Instant, Message { src, dest, mut body }: Message) {
         if body.get("in_reply_to").is_some_and(|id| !id.is_null()) {
             return;
         }
@@ -38,19 +41,18 @@ impl Forwards {
         }
 
         body.remove("msg_id");
-        let [at_sender, at_receiver] = [src, dest].map(|node| {
-            let mut hasher = DefaultHasher::new();
-            (node, &body).hash(&mut hasher);
-            hasher.finish()
-        });
-        self.requests += 1;
-        if !self.sent.insert(at_sender) && self.received.contains(&at_sender) {
+        // This hasher has no random keys, so a seed repeats.
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let body = hasher.hash_one(body);
+        let first_sent = *self.sent.entry(hasher.hash_one((&src, &dest, body))).or_insert(now);
+        if first_sent < now && self.received.contains(&hasher.hash_one((src, body))) {
             self.repeats += 1;
         }
-        self.received.insert(at_receiver);
+        self.received.insert(hasher.hash_one((dest, body)));
+        self.requests += 1;
     }
 
-    /// Whether most requests have come back to an earlier sender. The gossip of a timer can look the same.
+    /// Whether most requests have come back to an earlier sender. Several rounds of a timer's gossip look the same.
     pub(super) const fn are_circling(&self) -> bool {
         2 * self.repeats > self.requests
     }
@@ -62,28 +64,31 @@ mod tests {
 
     use super::*;
 
-    /// `message` returns the sender, the receiver and the value of each request.
-    fn sample(count: usize, message: fn(usize) -> (usize, usize, usize)) -> Forwards {
+    /// `message` returns the time, the sender, the receiver and the value of each request.
+    fn forwards(count: usize, message: fn(usize) -> [usize; 4]) -> Forwards {
         let mut forwards = Forwards::default();
         for id in 0..count {
-            let (src, dest, value) = message(id);
+            let [at, src, dest, value] = message(id);
             let body = json!({"msg_id": id, "value": value});
             let line = json!({"src": format!("n{src}"), "dest": format!("n{dest}"), "body": body});
-            forwards.add(serde_json::from_value(line).unwrap());
+            forwards.add(Instant::from_micros(at as u64), serde_json::from_value(line).unwrap());
         }
         forwards
     }
 
     #[test]
-    fn only_a_value_that_returns_to_its_sender_circles() {
-        assert!(sample(20, |id| (id % 3, (id + 1) % 3, 7)).are_circling());
-        assert!(!sample(20, |id| (id % 3, (id + 1) % 3, id)).are_circling(), "new values");
-        assert!(!sample(20, |_| (0, 1, 7)).are_circling(), "retries");
+    fn only_a_value_that_returns_to_its_link_circles() {
+        assert!(forwards(20, |id| [id, id % 3, (id + 1) % 3, 7]).are_circling());
+        assert!(!forwards(20, |id| [id, id % 3, (id + 1) % 3, id]).are_circling(), "new values");
+        assert!(!forwards(20, |id| [id, 0, 1, 7]).are_circling(), "retries");
+        assert!(!forwards(20, |id| [0, id % 2, (id + 1) % 2, 7]).are_circling(), "copies at one time");
+        assert!(!forwards(25, |id| [id, id % 5, id / 5, 7]).are_circling(), "one round of gossip");
     }
 
     #[test]
-    fn a_full_sample_starts_again() {
-        let lengths = [REQUESTS_MAX, REQUESTS_MAX + 1].map(|count| sample(count, |id| (0, 1, id)).sent.len());
+    fn a_full_comparison_starts_again() {
+        let lengths =
+            [REQUESTS_MAX, REQUESTS_MAX + 1].map(|count| forwards(count, |id| [0, 0, 1, id]).sent.len());
         assert_eq!(lengths, [REQUESTS_MAX, 1]);
     }
 }

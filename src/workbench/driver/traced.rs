@@ -444,7 +444,7 @@ impl Test<'_> {
             output.stderr.handle_output(self.now, stderr, world)?;
             line_count += output.handle_stdout(stdout, |line| {
                 if let NextLine::Line(line) = &line {
-                    self.flood.count(number, line.bytes());
+                    self.flood.count(self.now, number, line.bytes());
                 }
                 world.handle_line(self.now, number, line);
             });
