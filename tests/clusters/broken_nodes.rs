@@ -220,7 +220,7 @@ fn missing_messages_between_nodes_are_the_only_explanation() {
 fn without_final_reads_a_broadcast_is_not_valid() {
     let (verdict, explanation) = test(&Broadcast, |_| Gossip { refuses: true, ..Gossip::CORRECT });
     assert_ne!(verdict, Verdict::Valid, "{explanation}");
-    assert!(explanation.contains("n2 answered no final read"), "{explanation}");
+    assert!(explanation.contains("n2 responded to its final read with error"), "{explanation}");
 }
 
 /// Loses each tenth add, and sends nothing to the other nodes.

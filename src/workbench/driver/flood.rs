@@ -45,9 +45,9 @@ const MESSAGES_PER_OPERATION: usize = 100;
 /// The network rests if it is empty for longer than this.
 const REST: Duration = Duration::from_micros(10);
 
-/// The same for requests that have just circled in a hold. A runtime can stop them for some milliseconds, as that of Go
-/// does while a goroutine waits for a processor.
-const REST_OF_CIRCLE: Duration = Duration::from_millis(10);
+/// The same for requests that have just circled in a hold. A runtime can stop them: in Go, a goroutine can wait 20 ms
+/// for a processor.
+const REST_OF_CIRCLE: Duration = Duration::from_millis(50);
 
 /// Messages without a rest after which the local latency is skipped.
 const SKIP_LATENCY_AFTER: usize = 2_000;
@@ -323,14 +323,12 @@ impl Flood {
         self.most_frequent(|_| true).unwrap_or((world.settings().first_node, String::new()))
     }
 
-    /// Records the flood of an interrupted test.
+    /// Records the flood of an interrupted test, if the cost of messages has recently delayed the clock.
     pub(super) fn explain_interruption(&self, world: &mut World) {
-        if world.is_abandoned() && self.is_overloaded() {
+        if world.is_abandoned() && self.delays.sum() >= DEADLINE_MIN {
             let (node, kind) = self.main_sender(world);
-            let reason = format!(
-                "nodes may send without end: {} messages without a rest{kind}",
-                thousands(self.exchange.messages)
-            );
+            let reason =
+                format!("nodes may send without end: {} messages so far{kind}", thousands(self.total));
             world.waits_mut().flood =
                 Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
         }
