@@ -9,6 +9,14 @@ use super::shape;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
 
+/// The form of the values of a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Values {
+    Any,
+    /// Each is `[key value]`, as `jepsen.independent` writes it. The built-in workloads recognise such pairs themselves.
+    Independent,
+}
+
 /// Returns the fields of an event's value, followed by the other fields of the event.
 ///
 /// In a file that `is_own`, `node` is no field of the workload.

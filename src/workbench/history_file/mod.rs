@@ -61,6 +61,7 @@ use std::io::BufRead;
 
 pub use self::error::ReadError;
 use self::event::{Event, Members};
+pub(crate) use self::fields::Values;
 use self::log::{Line, Log};
 use self::memory::Memory;
 use self::pairing::Pairing;
@@ -123,14 +124,6 @@ pub fn read(
 /// The first error in the file, with its line.
 pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> Result<Recorded, ReadError> {
     read_values(file, workload, limits, Values::Any)
-}
-
-/// The form of the values of a file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Values {
-    Any,
-    /// Each is `[key value]`, as `jepsen.independent` writes it. The built-in workloads recognise such pairs themselves.
-    Independent,
 }
 
 /// Like [`read_all`], for values of a known form.

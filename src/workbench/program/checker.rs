@@ -58,7 +58,8 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, so
     let (mut calls, mut wrong, mut undecided) = (0, Vec::new(), Vec::new());
     for (key, operations) in groups {
         let mut group = Group::new(program, history, names);
-        match find_order(&operations, &mut group, source) {
+        // One wrong key decides the verdict, so the later ones need no long search.
+        match find_order(&operations, &mut group, if wrong.is_empty() { source } else { Source::Test }) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
             Order::LimitReached(limit, furthest) if !program.has_ended() => {

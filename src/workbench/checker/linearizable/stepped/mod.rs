@@ -19,7 +19,7 @@ pub(crate) const STATES_MAX: usize = 20_000;
 
 /// Maximum size of the new results in the complete search, and of the configurations that it stores.
 pub(crate) const RESULT_MEBIBYTES_MAX: usize = 256;
-pub(crate) const CONFIGURATION_MEBIBYTES_MAX: usize = 512;
+pub(crate) const CONFIGURATION_MEBIBYTES_MAX: usize = 768;
 
 /// Maximum steps of the complete search of a test, and its maximum guesses. Most of them use known results of the function.
 const TRIES_MAX: u64 = 10_000_000;
