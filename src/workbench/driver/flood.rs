@@ -76,6 +76,8 @@ const SAMPLE_EVERY: usize = 17;
 /// Maximum pairs of a node and a type in a sample.
 const SAMPLE_MAX: usize = 1_000;
 
+const QUESTION: &str = "Does each such message cause another one?";
+
 /// See the [module](self).
 #[derive(Default)]
 pub(super) struct Flood {
@@ -231,8 +233,12 @@ impl Flood {
 
     fn fail_for_endless(&self, world: &mut World, messages: &str) {
         let (node, kind) = self.main_sender(world);
-        let reason =
-            format!("nodes send without end: {messages}{kind}. Does each such message cause another one?");
+        let when = match (self.is_after_test, self.is_held) {
+            (true, _) => " after the test",
+            (false, true) => " while the clock was held",
+            (false, false) => "",
+        };
+        let reason = format!("nodes send without end: {messages}{when}{kind}. {QUESTION}");
         world.end_at_limit(node, STORM_LIMIT, reason);
     }
 
@@ -323,12 +329,13 @@ impl Flood {
         self.most_frequent(|_| true).unwrap_or((world.settings().first_node, String::new()))
     }
 
-    /// Records the flood of an interrupted test, if the cost of messages has recently delayed the clock.
+    /// Records the flood of an interrupted test. It can also be the gossip of a timer.
     pub(super) fn explain_interruption(&self, world: &mut World) {
-        if world.is_abandoned() && self.delays.sum() >= DEADLINE_MIN {
+        if world.is_abandoned()
+            && (self.exchange.messages > 2 * SAMPLE_AFTER || self.delays.sum() >= DEADLINE_MIN)
+        {
             let (node, kind) = self.main_sender(world);
-            let reason =
-                format!("nodes may send without end: {} messages so far{kind}", thousands(self.total));
+            let reason = format!("the nodes had sent {} messages{kind}. {QUESTION}", thousands(self.total));
             world.waits_mut().flood =
                 Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
         }
