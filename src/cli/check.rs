@@ -22,7 +22,7 @@ use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded, Values};
-use crate::workbench::text::format::{thousands, with_path};
+use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::properties::Initial;
@@ -183,7 +183,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 fn progress(workload: &dyn Workload) -> String {
     let calls = properties(workload)
         .program
-        .map(|program| format!(", {} calls of step", thousands(program.step_calls())));
+        .map(|program| format!(", {} of step", counted(program.step_calls(), "call")));
     format!("checking{}; Ctrl-C stops it", calls.unwrap_or_default())
 }
 

@@ -7,12 +7,29 @@ use crate::cli::print::shell::program_name;
 use crate::workbench::text::format::list;
 use crate::workbench::workload;
 
-/// Names the subcommands that have an unknown option. clap would advise to pass it to the nodes.
+/// Adds a tip to the error about an unknown subcommand or option.
 pub(super) fn add_tip(error: &mut clap::Error, program: &Command) {
+    if let Some(tip) = tip_for_subcommand(error, program).or_else(|| tip_for_option(error, program)) {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+}
+
+fn tip_for_subcommand(error: &clap::Error, program: &Command) -> Option<String> {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
+    let (subcommand, rest) = match &**word {
+        "init" | "start" | "create" => ("new", "NAME` creates a node"),
+        "tasks" | "list" => ("grade", "--list` lists the tasks"),
+        _ => return None,
+    };
+    program.find_subcommand(subcommand).map(|_| format!("`{} {subcommand} {rest}", program_name()))
+}
+
+/// Names the subcommands that have an unknown option. clap would advise to pass it to the nodes.
+fn tip_for_option(error: &clap::Error, program: &Command) -> Option<String> {
     let (ErrorKind::UnknownArgument, Some(ContextValue::String(word))) =
         (error.kind(), error.get(ContextKind::InvalidArg))
     else {
-        return;
+        return None;
     };
     // The options of `node` can be meant for the nodes.
     let owners = |option: &str| {
@@ -22,15 +39,14 @@ pub(super) fn add_tip(error: &mut clap::Error, program: &Command) {
         list(owners.map(|command| format!("`{}`", command.get_name())))
     };
     let name = program_name();
-    let tip = match &**word {
+    Some(match &**word {
         "--list" => format!("`{name} grade --list` lists the tasks, and `{name} help` the workloads"),
         "-v" => format!("-v is --verbose in {}; `{name} --version` prints the version", owners("verbose")),
         _ if word.starts_with("--") && !owners(word).is_empty() => {
             format!("{word} is an option of {}", owners(word))
         }
-        _ => return,
-    };
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+        _ => return None,
+    })
 }
 
 pub(super) fn suggestion(words: &str) -> String {

@@ -50,10 +50,10 @@ fn a_deadline_of_the_node_that_the_cost_exceeds_is_unknown() {
 
 #[test]
 #[ignore = "slow"]
-fn messages_that_circle_with_a_latency_go_on_until_the_time_limit() {
+fn messages_that_circle_with_a_latency_are_named() {
     let Some(root) = &prepare() else { return };
     let test = "test -w echo --node-count 2 --latency 1 --rate 1 --time-limit 1 --seed 1";
-    run_in(root, &format!("{test} {BIN} circle"), 0);
+    assert!(run_in(root, &format!("{test} {BIN} circle"), 2).contains("nodes send without end"));
 }
 
 #[test]

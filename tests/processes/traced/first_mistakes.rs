@@ -110,10 +110,10 @@ fn an_exception_comes_first_with_its_line_and_the_state() {
 
         for page in ["store/index.html", "store/latest/index.html"] {
             let html = fs::read_to_string(folder.join(page)).unwrap();
-            assert!(html.split("answered no final").next().unwrap().contains(&place), "{page}");
+            assert!(html.split("responded to its final").next().unwrap().contains(&place), "{page}");
         }
         let grade = run_in(&folder, &format!("grade gossip-glomers --task 3a {options}"), 1);
-        assert!(grade.contains(&place) && grade.contains("then: n0 answered no final read"), "{grade}");
+        assert!(grade.contains(&place) && grade.contains("then: n0 responded to its final read"), "{grade}");
     }
 }
 

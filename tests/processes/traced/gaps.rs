@@ -333,17 +333,13 @@ fn the_json_and_the_page_of_a_grade_have_the_finding_and_its_messages() {
 #[test]
 fn a_named_fault_that_no_seed_has_is_a_gap_until_a_shard_has_it() {
     let root = &numbered_folder();
-    let search = "explore -w echo --node echo --nemesis pause,loss --seeds 1 --shard";
+    let search = "explore -w echo --node-count 2 --nemesis pause,loss --seeds 1 --shard";
     let summaries: Vec<_> = (1..=12).map(|part| format!("{part}.json")).collect();
-    let outputs = (1..)
-        .zip(&summaries)
-        .map(|(part, file)| stdout(root, &format!("{search} {part}/12 --summary {file}"), "", 0));
-    let weak =
-        outputs.filter(|output| output.lines().last().unwrap().starts_with("not verified: never injected: "));
-    assert!(weak.count() > 0);
-    stdout(root, &format!("merge {}", summaries.join(" ")), "--strict", 0);
+    let run = |(part, file)| stdout(root, &format!("{search} {part}/12 --summary {file}"), "", 0);
+    assert!((1..).zip(&summaries).map(run).filter(|output| output.contains("never injected: ")).count() > 0);
+    assert!(!stdout(root, &format!("merge {}", summaries.join(" ")), "", 0).contains("never injected"));
 
-    let alone = "explore -w echo --node echo --node-count 1 --nemesis partition --seeds 2";
+    let alone = "explore -w echo --node-count 1 --nemesis partition --seeds 2";
     assert_gap(root, alone, "never injected: partition");
     assert!(stdout(root, "merge s.json", "", 0).lines().last().unwrap().starts_with("not verified: "));
 }

@@ -145,7 +145,10 @@ fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
 
 #[test]
 fn a_fault_excuses_only_nodes_that_can_wait_for_it() {
-    let Some(root) = &prepare() else { return };
+    let root = &numbered_folder();
+    // n0 only responds, so it waits for no other node.
+    let node = NODE.replace("type='done',", "type='done', in_reply_to=1,");
+    let Some(()) = python(&root.join("node.py"), &node) else { return };
     let run = |fault: &str, status| {
         // With a read, n1 calls n0.
         let operations = json!([

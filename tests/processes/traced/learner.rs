@@ -84,7 +84,7 @@ fn a_new_project_follows_its_last_task_until_a_test_of_another_workload() {
 
     shell.run("messenger test -w echo --node-count 1 --time-limit 1", 0);
     for command in ["messenger test", "messenger explore"] {
-        assert!(shell.run(command, 254).contains("had -w echo"));
+        assert!(shell.run(command, 254).contains("used -w echo"));
     }
     let events = shell.run("messenger logs --last --type invoke", 0);
     assert!(events.contains(" add ") && events.lines().all(|row| row.contains("invoke")), "{events}");
@@ -112,6 +112,8 @@ fn a_guessed_command_works_or_names_the_right_one() {
         ("test --jobs 2", 254, "an option of `grade` and `explore`"),
         ("test counter", 254, "`messenger test --task 4`"),
         ("test -v --task 1 --sim", 0, "passed 3 tests"),
+        ("init go", 254, "`messenger new NAME`"),
+        ("tasks", 254, "`messenger grade --list`"),
         ("-v", 254, "--version"),
         ("logs --last", 254, "no failed test"),
     ] {
