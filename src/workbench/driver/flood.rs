@@ -167,7 +167,7 @@ impl Flood {
         let Ok(message) = serde_json::from_slice::<Message>(line) else { return };
         if is_sampled {
             let kind = message.body.get("type").and_then(|kind| kind.as_str()).unwrap_or_default();
-            self.add_sample(node, &excerpt(kind).to_string());
+            self.add_sample(node, &excerpt(kind));
         }
         if is_compared {
             self.exchange.forwards.add(now, message);

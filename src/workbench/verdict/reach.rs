@@ -30,7 +30,7 @@ pub(super) fn reached_nodes(world: &World, action: &Action) -> BTreeSet<usize> {
     };
 
     let mut reached: BTreeSet<_> = nodes.clone().filter(is_hit).collect();
-    let mut unvisited = Vec::from_iter(reached.iter().copied());
+    let mut unvisited: Vec<_> = reached.iter().copied().collect();
     while let Some(peer) = unvisited.pop() {
         let can_wait = |&node: &usize| calls(node, peer) || (uses_service(node) && uses_service(peer));
         unvisited.extend(nodes.clone().filter(|node| can_wait(node) && reached.insert(*node)));

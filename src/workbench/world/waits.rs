@@ -8,6 +8,7 @@ use crate::workbench::cluster::Failure;
 
 /// See the [module](self).
 #[derive(Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Waits {
     /// Whether the nodes take real time to react.
     pub(crate) is_real_time: bool,

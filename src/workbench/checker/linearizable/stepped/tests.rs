@@ -229,6 +229,7 @@ fn the_configurations_of_a_recording_have_a_limit() {
     // Each configuration has a count for each of these, although they begin too late for any order.
     let interval = Interval { invoked: Instant::from_micros(9), completed: Instant::END };
     let late = Operation { index: 0, interval, is_indeterminate: true };
-    let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).chain([late; 1_000]).collect();
+    let operations: Vec<_> =
+        history.iter().map(|&(_, operation)| operation).chain(vec![late; 1_000]).collect();
     assert_eq!(complete::search(&operations, &mut steps, u64::MAX).0, Err(Exhausted::Memory));
 }
