@@ -214,7 +214,8 @@ def compare_live(commands: list[Command], traffic: Traffic, pace: Pace) -> Resul
     clocks = []
     with ExitStack() as stack:
         nodes = [stack.enter_context(running(command, traffic.init)) for command in commands]
-        for index in range(pace.slices):
+        # The first slice would have a request with the id 0, which `maelstrom-node` takes for no id.
+        for index in range(1, 1 + pace.slices):
             scripts: list[Script] = [[[]] for _ in nodes]
             for node, (exchanges,) in zip(nodes, scripts):
                 for units in pace.batches(index):
