@@ -2,9 +2,9 @@
 
 use std::error::Error;
 
-use super::outcome::CallError;
-use super::timeout::TimedOut;
-use super::votes::NoQuorum;
+use super::call::outcome::CallError;
+use super::executor::timeout::TimedOut;
+use super::quorum::votes::NoQuorum;
 use crate::wire::envelope::SchemaError;
 use crate::wire::error::{ErrorCode, RpcError};
 

@@ -6,11 +6,11 @@ use std::fmt;
 use log::Level;
 
 use super::core::Core;
-use super::deferred::DropCause;
-use super::message::Message;
-use super::oneshot::SenderPanicked;
+use super::executor::oneshot::SenderPanicked;
+use super::executor::view::View;
+use super::output::deferred::DropCause;
+use super::output::message::Message;
 use super::request::Request;
-use super::view::View;
 use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
 use crate::json::text::excerpt;

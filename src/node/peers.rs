@@ -8,7 +8,7 @@ use serde_core::Serialize;
 use super::cluster::Cluster;
 use super::context::Context;
 use super::core::Core;
-use super::fields::{NewBody, builder};
+use super::output::fields::{NewBody, builder};
 use crate::wire::error::RpcError;
 use crate::wire::out::OutBuffer;
 

@@ -5,7 +5,7 @@ use std::{fmt, mem};
 
 use super::config::Config;
 use super::context::{Closure, Continuations};
-use super::tasks::Tasks;
+use super::executor::tasks::Tasks;
 
 /// A handler, and the code that runs with it in later turns.
 #[derive(Debug)]

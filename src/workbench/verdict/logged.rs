@@ -107,7 +107,7 @@ impl Logged {
     }
 }
 
-/// Returns the first line that `node/one_way.rs` has logged for each type, without its remark about the log.
+/// Returns the first line that `node/output/one_way.rs` has logged for each type, without its remark about the log.
 fn dropped_responses(world: &World) -> Vec<String> {
     let mut kinds = BTreeSet::new();
     let sentences = world.journal().events.stderr_lines().filter_map(|(_, node, line)| {

@@ -1,0 +1,350 @@
+//! Sending calls, matching replies to them, retries and timeouts.
+
+use std::borrow::Cow;
+use std::sync::Once;
+
+use super::callbacks::Recipient;
+use super::outcome::{CallError, CallOutcome, Reply};
+use crate::node::context::Context;
+use crate::node::core::Core;
+use crate::node::executor::waiters::WaiterKey;
+use crate::node::guard::guard;
+use crate::node::output::fields::type_among;
+use crate::node::spare::CAPACITY_KEPT;
+use crate::node::timers::{TimerEvent, TimerId, no_earlier_than_next_tick};
+use crate::rpc::pending::{self, CallKey, PeerId, Retries};
+use crate::rpc::retry::Policy;
+use crate::time::Instant;
+use crate::timer::TimerKey;
+use crate::wire::envelope::{Body, Envelope};
+use crate::wire::error::{ErrorCode, RpcError};
+
+/// Maximum distance of the `msg_id`s that share a timer. When it fires, each number in between is looked up.
+const SHARED_SPAN_MAX: u64 = 1 << 16;
+
+/// What has reached its deadline.
+pub(in crate::node) enum Due {
+    Attempt(CallKey),
+    Timer(TimerId),
+    Sleep(WaiterKey),
+}
+
+impl<H> Context<'_, H> {
+    /// Sends a call. The call's line is already written up to the `msg_id`. The members of the call's body begin at
+    /// `members`. If `is_foreground` is `true`, the node waits for the call before it exits.
+    #[inline(always)]
+    pub(in crate::node) fn start_call(
+        &mut self,
+        peer: PeerId,
+        policy: &Policy,
+        members: usize,
+        callback: Option<Recipient>,
+        is_foreground: bool,
+    ) -> Result<CallKey, RpcError> {
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
+        let out = &mut *self.out;
+        if calls.room() == 0 {
+            let text = format!("{} calls are pending, which is the maximum", core.config.max_pending);
+            return Err(RpcError::temporarily_unavailable(text));
+        }
+        if !core.breaker_allows(peer) {
+            let name = core.peers[peer.0].name.as_str();
+            let text = format!("{name:?} is unresponsive: its circuit breaker is open");
+            return Err(RpcError::temporarily_unavailable(text));
+        }
+
+        let waits = policy.wait.wait(0, &mut core.rng).min(policy.deadline);
+        let due = no_earlier_than_next_tick(core.now, waits);
+        let msg_id = core.writer.next_call_id();
+        let retries = (policy.attempts > 1).then(|| core.new_retries(policy, due, &out.line()[members..]));
+        core.writer.end(out, b"");
+        core.writer.counters.calls += 1;
+
+        let key = calls.next_key(msg_id);
+        let timer = core.start_timeout(due, msg_id);
+        let call = pending::Call { peer, msg_id, waits, timer, retries, callback, is_foreground };
+        calls.insert(call, core.now);
+        Ok(key)
+    }
+
+    /// Matches a reply to its call. If the reply ends the call, passes its outcome to `complete`.
+    /// The success of an awaited call goes straight to its waiter.
+    ///
+    /// A returned outcome would be copied with the size of its largest error.
+    #[inline(always)]
+    pub(in crate::node) fn handle_reply<'e>(
+        &mut self,
+        msg_id: Option<u64>,
+        envelope: &'e Envelope<'e>,
+        complete: impl FnOnce(Recipient, CallOutcome<'e>, &mut Self),
+    ) {
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
+        let (msg_id, key, call, sent) = if let Some(msg_id) = msg_id
+            && let Some((key, call, sent)) = calls.find(msg_id)
+            && core.peers[call.peer.0].name.is(&*envelope.src)
+        {
+            (msg_id, key, call, sent)
+        } else {
+            return core.ignore_reply(envelope);
+        };
+        core.writer.metrics.round_trip(call.peer.0, core.now - sent);
+
+        if envelope.body.kind == "error" {
+            let Some(error) = core.handle_error(call, msg_id, &envelope.body) else { return };
+            let error = final_error(call, error);
+            if let Some(recipient) = self.end_call(key) {
+                complete(recipient, Err(error), self);
+            }
+        } else {
+            core.record_success(call.peer);
+            let reply = Reply { body: &envelope.body, attempts: call.attempts(), waits: call.waits };
+            match self.end_call(key) {
+                // `complete` would first copy the outcome.
+                Some(Recipient::Waiter(waiter)) => _ = guard(self, |cx| cx.complete_call(waiter, Ok(reply))),
+                Some(recipient) => complete(recipient, Ok(reply), self),
+                None => {}
+            }
+        }
+    }
+
+    /// Returns the next timer or attempt that is due at `now`, with its deadline.
+    ///
+    /// The timer of an attempt stays in the wheel until all its attempts have ended, so a turn can stop between two of them.
+    #[inline]
+    pub(in crate::node) fn take_due(&mut self, now: Instant) -> Option<(Instant, Due)> {
+        let wheel = &mut self.core.wheel;
+        let (deadline, timer) = wheel.first_expired(now)?;
+        let due = match wheel.get_mut(timer)? {
+            &mut TimerEvent::Handler(id) => {
+                wheel.cancel(timer);
+                Due::Timer(id)
+            }
+            &mut TimerEvent::Sleep(waiter) => {
+                wheel.cancel(timer);
+                Due::Sleep(waiter)
+            }
+            TimerEvent::Attempts { first, .. } => {
+                let calls = &mut self.continuations.calls;
+                let (msg_id, key) = (*first..*first + SHARED_SPAN_MAX)
+                    .find_map(|msg_id| {
+                        let (key, call, _) = calls.find(msg_id)?;
+                        (call.timer == timer).then_some((msg_id, key))
+                    })
+                    .expect("the timer has a pending attempt");
+                *first = msg_id;
+                Due::Attempt(key)
+            }
+        };
+        Some((deadline, due))
+    }
+
+    /// Handles the timeout of an attempt at `due`. Starts the next attempt, or ends the call and returns its callback and
+    /// error.
+    pub(in crate::node) fn handle_attempt_timeout(
+        &mut self,
+        key: CallKey,
+        due: Instant,
+    ) -> Option<(Recipient, CallError)> {
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
+        let now = core.now;
+        let call = calls.get_mut(key)?;
+        let peer = call.peer;
+        let attempts = call.attempts();
+
+        let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
+        let retries = call.retries.as_mut().filter(|retries| {
+            let allows_retry = retries.policy.may_retry_timeout() || refusal.is_some();
+            allows_retry && retries.has_attempts_left(now, due)
+        });
+
+        // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
+        if refusal.is_none() && call.callback.is_some() {
+            core.record_failure(peer);
+        }
+
+        let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
+            core.writer.counters.reaped += 1;
+            let error = match refusal {
+                Some(error) => final_error(call, error),
+                None => CallError::Timeout { attempts },
+            };
+            return Some((self.end_call(key)?, error));
+        };
+
+        let deadline = due + retries.time_left;
+        let wait = retries.policy.wait.wait(attempts, &mut core.rng).min(deadline - now);
+        let next_due = no_earlier_than_next_tick(now, wait);
+        retries.time_left = deadline - next_due;
+        call.waits += wait;
+
+        let msg_id = core.writer.next_call_id();
+        core.end_timeout(call.timer);
+        call.timer = core.start_timeout(next_due, msg_id);
+        let name = core.peers[peer.0].name.as_str();
+        core.writer.send_members(self.out, name, &type_among(&retries.body), &retries.body);
+        core.writer.counters.retries += 1;
+        calls.add_attempt(key, msg_id, now);
+        None
+    }
+
+    /// Ends a pending call, and returns its callback.
+    #[inline(always)]
+    pub(super) fn end_call(&mut self, key: CallKey) -> Option<Recipient> {
+        let call = self.continuations.calls.remove(key);
+        self.core.end_timeout(call.timer);
+
+        if let Some(mut retries) = call.retries
+            && retries.body.capacity() <= CAPACITY_KEPT
+        {
+            retries.clear();
+            self.core.retries.recycle(retries);
+        }
+        self.continuations.calls.shrink();
+        call.callback
+    }
+
+    /// Drops the callback of a call that was not sent, or that is cancelled.
+    pub(super) fn discard(&mut self, callback: Option<Recipient>) {
+        if let Some(Recipient::Callback(callback)) = callback {
+            self.continuations.callbacks.discard(callback);
+        }
+    }
+}
+
+impl Core {
+    /// Starts the timeout of an attempt. It shares the timer of the last attempt, if that has the same deadline.
+    #[inline(always)]
+    fn start_timeout(&mut self, due: Instant, msg_id: u64) -> TimerKey {
+        match self.wheel.join_shared(due) {
+            Some((timer, TimerEvent::Attempts { first, pending })) if msg_id - *first < SHARED_SPAN_MAX => {
+                *pending += 1;
+                timer
+            }
+            _ => self.wheel.hold_shared(due, TimerEvent::Attempts { first: msg_id, pending: 1 }),
+        }
+    }
+
+    /// Ends the timeout of an attempt. The last attempt of a timer cancels it.
+    #[inline(always)]
+    fn end_timeout(&mut self, timer: TimerKey) {
+        match self.wheel.get_mut(timer) {
+            Some(TimerEvent::Attempts { pending: pending @ 2.., .. }) => *pending -= 1,
+            _ => drop(self.wheel.cancel(timer)),
+        }
+    }
+
+    /// Returns the state for the retries of a call. Its first attempt times out at `due`, and its body has these members.
+    #[inline(always)]
+    fn new_retries(&mut self, policy: &Policy, due: Instant, members: &[u8]) -> Box<Retries> {
+        if policy.deadline <= policy.wait.base.min(policy.wait.cap) {
+            warn_of_short_deadline(policy);
+        }
+        let mut retries = self.retries.take().unwrap_or_default();
+        retries.policy = *policy;
+        retries.time_left = self.now + policy.deadline - due;
+        retries.body.extend_from_slice(members);
+        retries
+    }
+
+    #[cold]
+    fn ignore_reply(&mut self, envelope: &Envelope<'_>) {
+        let counters = &mut self.writer.counters;
+        counters.unmatched_replies += 1;
+        log::debug!("line {}: ignored: a reply from {:?} to no pending call", counters.lines, envelope.src);
+        self.writer.one_way.log_response(envelope);
+    }
+
+    /// Handles a reply of type `error` to the attempt `msg_id`. Returns the error if it ends the call.
+    fn handle_error<C>(
+        &mut self,
+        call: &mut pending::Call<C>,
+        msg_id: u64,
+        body: &Body<'_>,
+    ) -> Option<RpcError> {
+        let peer = call.peer;
+        let error = remote_error(body);
+        let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
+        let Some(retries) = &mut call.retries else {
+            self.record_error(peer, is_refusal);
+            return Some(error);
+        };
+
+        retries.record_error(msg_id, error.code);
+        let allows_retry = retries.policy.may_retry(error.code);
+        if allows_retry && !retries.is_current(msg_id) {
+            // That attempt was retried already. The current attempt can still succeed.
+            return None;
+        }
+
+        if !is_refusal || retries.refusal.is_none() {
+            self.record_error(peer, is_refusal);
+        }
+        let due = self.wheel.deadline(call.timer).expect("a pending call has a timer");
+        if allows_retry && retries.has_attempts_left(self.now, due) {
+            // The next attempt starts when this attempt times out.
+            retries.refusal = Some(error);
+            return None;
+        }
+        Some(error)
+    }
+
+    #[inline]
+    fn breaker_allows(&mut self, peer: PeerId) -> bool {
+        let now = self.now;
+        self.peers[peer.0].breaker.as_mut().is_none_or(|breaker| breaker.allows(now))
+    }
+
+    /// Records a successful call in the peer's breaker.
+    #[inline]
+    fn record_success(&mut self, peer: PeerId) {
+        if let Some(breaker) = &mut self.peers[peer.0].breaker {
+            breaker.succeeded();
+        }
+    }
+
+    /// Records a failed call in the peer's breaker.
+    fn record_failure(&mut self, peer: PeerId) {
+        if let Some(breaker) = &mut self.peers[peer.0].breaker {
+            breaker.failed(self.now, &mut self.rng);
+        }
+    }
+
+    /// Records an error in the peer's breaker. Only a refusal counts as a failure.
+    fn record_error(&mut self, peer: PeerId, is_refusal: bool) {
+        if is_refusal {
+            self.record_failure(peer);
+        } else {
+            self.record_success(peer);
+        }
+    }
+}
+
+/// Warns once. The usual cause is a literal that sets `attempts`, and takes the deadline of `Policy::once`.
+#[cold]
+fn warn_of_short_deadline(policy: &Policy) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        let attempts = policy.attempts;
+        log::warn!("a policy has {attempts} attempts, but its deadline allows only one: use Policy::repeat or Policy::backoff");
+    });
+}
+
+/// The result of a call that ends with an error of the peer. A definite error applies only to its own attempt.
+fn final_error<C>(call: &pending::Call<C>, error: RpcError) -> CallError {
+    let attempts = call.attempts();
+    if error.code.is_definite() && call.retries.as_deref().is_some_and(Retries::may_take_effect) {
+        CallError::Indeterminate { error, attempts }
+    } else {
+        CallError::Remote { error, attempts }
+    }
+}
+
+/// Reads a reply of type `error`. An error without a valid code gets code 13 (crash).
+fn remote_error(body: &Body<'_>) -> RpcError {
+    let code = body.integer("code").map_or(ErrorCode::CRASH, ErrorCode);
+    let text = body.string("text").unwrap_or(Cow::Borrowed("no text"));
+    RpcError::new(code, text.into_owned())
+}

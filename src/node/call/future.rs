@@ -1,0 +1,176 @@
+//! Calls in async code: their builder, their future, and the command that sends them.
+
+use std::fmt;
+use std::pin::Pin;
+use std::task::{self, Poll};
+
+use super::builder::{CallId, write_forwarded};
+use super::callbacks::Recipient;
+use super::outcome::{CallError, CallOutcome, OwnedReply};
+use crate::json::value::Value;
+use crate::node::context::Context;
+use crate::node::executor::awaited::{Awaited, NewWork};
+use crate::node::executor::cancellation::cancelled;
+use crate::node::executor::handle::Handle;
+use crate::node::executor::shared::{Command, Shared};
+use crate::node::executor::waiters::{Completion, UnsentCall, WaiterKey, Work};
+use crate::node::output::fields::{BodyKind, NewBody, builder};
+use crate::rpc::retry::Policy;
+
+impl<H: 'static> Handle<H> {
+    /// Calls a node or service: add fields, then `.await` the reply.
+    ///
+    /// Alternative to [`call_with`](Self::call_with): choose it if you do not derive serde's traits, or for a `type` that
+    /// is known only at run time.
+    ///
+    /// ```
+    /// # use messenger::{Answer, kv::{Kv, Lin}};
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let reply = node.call("n2", "read").field("key", "x").await?;
+    /// let value: i64 = reply.body().field("value")?;
+    /// # Ok(Answer::new("done"))
+    /// # }));
+    /// ```
+    #[inline]
+    pub fn call(&self, peer: &str, kind: &str) -> WaitingCall<H> {
+        WaitingCall::new(self, peer, |body| body.fill_with_kind(kind))
+    }
+
+    /// Like [`call`](Self::call), for a constant type that is not empty.
+    #[inline(always)]
+    pub(crate) fn call_constant(&self, peer: &str, kind: &'static str) -> WaitingCall<H> {
+        WaitingCall::new(self, peer, |body| body.kind = BodyKind::Constant(kind))
+    }
+
+    /// Calls a node with a received body: see [`Context::forward`].
+    ///
+    /// Alternative to [`call_with`](Self::call_with): choose it to pass on a request byte for byte, with
+    /// [`Answer::forward`](crate::node::Answer::forward) for its reply.
+    pub fn forward(&self, peer: &str, body: Value<'_>) -> WaitingCall<H> {
+        WaitingCall::new(self, peer, |new| new.fill_with_members(|members| write_forwarded(body, members)))
+    }
+}
+
+/// A call that is being built in async code. `.await` sends it. If the future is dropped, the call is cancelled.
+#[must_use = "a call is sent by `.await`"]
+pub struct WaitingCall<H> {
+    node: Handle<H>,
+    request: Box<UnsentCall>,
+}
+
+impl<H: 'static> WaitingCall<H> {
+    /// `fill` gets a body without members, and has to set its type.
+    #[inline(always)]
+    pub(in crate::node) fn new(node: &Handle<H>, peer: &str, fill: impl FnOnce(&mut NewBody)) -> Self {
+        let mut request = node.shared.waiters.borrow_mut().new_request(peer);
+        fill(&mut request.body);
+        Self { node: node.clone(), request }
+    }
+
+    /// Sets attempts and timeouts. The default is one attempt of 1 s.
+    pub fn policy(mut self, policy: Policy) -> Self {
+        self.request.policy = policy;
+        self
+    }
+
+    /// Like `into_future`, but without a box.
+    #[inline(always)]
+    pub(crate) fn send(self) -> PendingCall<H> {
+        PendingCall(Awaited::new(self.node, self.request))
+    }
+}
+
+builder! { [H: 'static] WaitingCall<H>, request }
+
+impl<H: fmt::Debug> fmt::Debug for WaitingCall<H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let UnsentCall { peer, body, policy, .. } = &*self.request;
+        f.debug_struct("WaitingCall")
+            .field("peer", peer)
+            .field("body", body)
+            .field("policy", policy)
+            .finish_non_exhaustive()
+    }
+}
+
+impl<H: 'static> IntoFuture for WaitingCall<H> {
+    type Output = Result<OwnedReply, CallError>;
+    // Released programs can name this type, so its box stays. It is the only allocation of a call.
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output>>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        // With the allocation first, the future is written in place.
+        let call = Box::write(Box::new_uninit(), self.send());
+        Box::<PendingCall<H>>::into_pin(call)
+    }
+}
+
+impl NewWork for Box<UnsentCall> {
+    #[inline(always)]
+    fn queue<H, C>(mut self, waiter: WaiterKey, shared: &Shared<H, C>) {
+        self.cancellation.clone_from(&shared.current.borrow());
+        shared.push_with(|| Command::SendCall(waiter, self));
+    }
+}
+
+/// The future of a call. Its first poll queues the request. If it is dropped before the result, the call is cancelled.
+pub(crate) struct PendingCall<H>(Awaited<H, Box<UnsentCall>>);
+
+impl<H> Future for PendingCall<H> {
+    type Output = Result<OwnedReply, CallError>;
+
+    #[inline(always)]
+    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.get_mut().0).poll(cx).map(|completion| match completion {
+            #[expect(clippy::cast_possible_truncation, reason = "it was a `u32`")]
+            Completion::Reply { body, attempts, waits } => {
+                Ok(OwnedReply { body, attempts: attempts as u32, waits })
+            }
+            Completion::FailedCall(error) => Err(*error),
+            _ => unreachable!("the work is a call"),
+        })
+    }
+}
+
+impl<H> Context<'_, H> {
+    /// Runs [`Command::SendCall`].
+    #[inline(always)]
+    pub(in crate::node) fn send_awaited(&mut self, waiter: WaiterKey, mut request: Box<UnsentCall>) {
+        // An earlier command in the queue can cancel the task of this command.
+        if request.cancellation.take().is_some_and(|task| task.is_cancelled()) {
+            return self.fail_call(waiter, CallError::Unsent(cancelled()));
+        }
+
+        // When the node exits, it waits for the task's request, if there is one, but not for this call.
+        let UnsentCall { peer, body, policy, .. } = &*request;
+        match self.send_body(peer.bytes(), body, policy, Recipient::Waiter(waiter), false) {
+            Ok(CallId(call)) => {
+                let mut waiters = self.continuations.tasks.shared.waiters.borrow_mut();
+                waiters.set_work(waiter, Work::Call(call));
+                waiters.recycle_request(request);
+            }
+            Err(error) => self.fail_call(waiter, error),
+        }
+    }
+
+    /// Passes the outcome of a call to the code that waits for it.
+    #[inline(always)]
+    pub(in crate::node) fn complete_call(&mut self, waiter: WaiterKey, outcome: CallOutcome<'_>) {
+        match outcome {
+            Ok(reply) => self.complete_awaited_with(
+                waiter,
+                #[inline(always)]
+                || {
+                    let OwnedReply { body, attempts, waits } = OwnedReply::new(&reply);
+                    Completion::Reply { body, attempts: attempts.into(), waits }
+                },
+            ),
+            Err(error) => self.fail_call(waiter, error),
+        }
+    }
+
+    #[inline(never)]
+    fn fail_call(&mut self, waiter: WaiterKey, error: CallError) {
+        self.complete_awaited(waiter, Completion::FailedCall(Box::new(error)));
+    }
+}

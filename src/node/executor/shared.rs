@@ -1,0 +1,143 @@
+//! The state that the tasks of a node can use while they are polled.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
+use std::task::Waker;
+use std::thread;
+
+use super::cancellation::Cancellation;
+use super::task_memory::{BoxedFuture, TaskMemory, TaskOutput};
+use super::view::View;
+use super::waiters::{UnsentCall, WaiterKey, Waiters, WakeUp};
+use crate::node::cluster::Cluster;
+use crate::node::quorum::tally::Tally;
+use crate::time::Duration;
+use crate::wire::error::RpcError;
+
+/// The state that a node shares with its [handles](crate::node::Handle). `C` is the type of a queued closure.
+pub(in crate::node) struct Shared<H, C> {
+    /// Commands of tasks, the oldest first.
+    pub(in crate::node) commands: RefCell<VecDeque<Command<C>>>,
+    pub(in crate::node) waiters: RefCell<Waiters>,
+    /// The handler, while tasks are polled or dropped: see [`HandlerBox`](crate::node::running::HandlerBox).
+    pub(in crate::node) handler: RefCell<Option<Box<H>>>,
+    /// Whether a task has used `handler` in this round.
+    pub(in crate::node) has_used_handler: Cell<bool>,
+    /// Set before the first task starts.
+    pub(in crate::node) node: OnceCell<(Cluster, Rc<View>)>,
+    /// The cancellation of the task whose code runs, if that task has one.
+    pub(in crate::node) current: RefCell<Option<Rc<Cancellation>>>,
+    /// The task that was polled last, and the address of its waker.
+    pub(super) polled: Cell<Option<(usize, *const ())>>,
+    memory: RefCell<TaskMemory>,
+    /// Number of tasks, including those whose start is queued.
+    task_count: Cell<usize>,
+    tasks_max: usize,
+    has_refused_task: Cell<bool>,
+}
+
+/// A step of a task that needs the node. Commands run in the order in which they were queued.
+pub(in crate::node) enum Command<C> {
+    Run(C),
+    SendCall(WaiterKey, Box<UnsentCall>),
+    SendQuorum(WaiterKey, Box<Tally>),
+    StartTimer(WaiterKey, Duration),
+    /// Cancels the work of a future that was dropped, and removes its waiter.
+    Cancel(WaiterKey),
+    Spawn(BoxedFuture),
+}
+
+impl<H, C> Shared<H, C> {
+    pub(in crate::node) fn new(tasks_max: usize) -> Self {
+        Self {
+            commands: RefCell::default(),
+            waiters: RefCell::default(),
+            handler: RefCell::default(),
+            has_used_handler: Cell::new(false),
+            node: OnceCell::new(),
+            current: RefCell::default(),
+            polled: Cell::new(None),
+            memory: RefCell::default(),
+            task_count: Cell::new(0),
+            tasks_max,
+            has_refused_task: Cell::new(false),
+        }
+    }
+
+    #[inline(always)]
+    pub(in crate::node) fn push(&self, command: Command<C>) {
+        self.commands.borrow_mut().push_back(command);
+    }
+
+    /// Creates a command after each step that can panic, so that it is written in place.
+    #[inline(always)]
+    pub(in crate::node) fn push_with(&self, command: impl FnOnce() -> Command<C>) {
+        let mut commands = self.commands.borrow_mut();
+        // The loop proves to the compiler that `push_back` does not grow the queue.
+        while commands.len() == commands.capacity() {
+            commands.reserve(1);
+        }
+        commands.push_back(command());
+    }
+
+    /// Returns how to wake the code that polls a future with this waker.
+    #[inline(always)]
+    pub(super) fn wake_up(&self, waker: &Waker) -> WakeUp {
+        match self.polled.get() {
+            Some((index, address)) if address == waker.data() => WakeUp::Task(index),
+            _ => WakeUp::Waker(waker.clone()),
+        }
+    }
+
+    /// Runs code of a task with this cancellation. Returns its result or its panic.
+    pub(super) fn as_task<T>(
+        &self,
+        cancellation: Option<&Rc<Cancellation>>,
+        run: impl FnOnce() -> T,
+    ) -> thread::Result<T> {
+        let outer = self.current.replace(cancellation.cloned());
+        let result = catch_unwind(AssertUnwindSafe(run));
+        self.current.replace(outer);
+        result
+    }
+
+    #[inline(always)]
+    pub(super) fn check_room_for_task(&self) -> Result<(), RpcError> {
+        if self.task_count.get() < self.tasks_max { Ok(()) } else { Err(self.refuse_task()) }
+    }
+
+    #[cold]
+    fn refuse_task(&self) -> RpcError {
+        let text = format!("{} tasks run, which is the maximum", self.tasks_max);
+        if !self.has_refused_task.replace(true) {
+            log::warn!("{text} (`Config::max_waiting`): further ones are refused, and are not logged");
+        }
+        RpcError::temporarily_unavailable(text)
+    }
+
+    /// Counts a new task, and returns the future that `start` creates from its handle.
+    #[inline(always)]
+    pub(super) fn new_task<N, F>(&self, node: N, start: impl FnOnce(N) -> F) -> BoxedFuture
+    where
+        F: Future<Output: TaskOutput> + 'static,
+    {
+        // A future can be large, and little of it is set at first. The compiler writes only that part into the box, if no
+        // step that can panic lies between the creation of the future and its move. The assertion proves that `set` runs
+        // no destructor.
+        let mut boxed = self.memory.borrow_mut().empty_box();
+        assert!(boxed.is_none());
+        boxed.set(Some(start(node)));
+
+        self.task_count.set(self.task_count.get() + 1);
+        boxed
+    }
+
+    /// Drops the future of a task that has ended, and keeps its box.
+    #[inline(always)]
+    pub(super) fn drop_task(&self, future: BoxedFuture) {
+        self.task_count.set(self.task_count.get() - 1);
+        future.recycle(&self.memory);
+    }
+}

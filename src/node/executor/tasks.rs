@@ -1,0 +1,101 @@
+//! The tasks of a node: futures that it polls.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
+use std::task::{Context, Poll};
+
+use super::shared::{Command, Shared};
+use super::task_memory::BoxedFuture;
+use super::wake_queue::WakeQueue;
+use crate::node::core::Core;
+use crate::node::output::deferred::Deferred;
+use crate::wire::out::OutBuffer;
+
+/// The tasks of a node with a handler of type `H`. `C` is the type of a queued closure.
+pub(in crate::node) struct Tasks<H, C> {
+    running: Vec<Option<Task>>,
+    /// The indices without a task. A `Slab` would copy each new task, and that copy would wait for its stores.
+    vacant: Vec<usize>,
+    pub(in crate::node) woken: WakeQueue,
+    pub(in crate::node) shared: Rc<Shared<H, C>>,
+}
+
+struct Task {
+    future: BoxedFuture,
+    /// `None` for a background task.
+    request: Option<Deferred>,
+}
+
+impl<H, C> Tasks<H, C> {
+    pub(in crate::node) fn new(limit: usize) -> Self {
+        Self {
+            running: Vec::new(),
+            vacant: Vec::new(),
+            woken: WakeQueue::new(),
+            shared: Rc::new(Shared::new(limit)),
+        }
+    }
+
+    /// Starts a task with a future from [`Shared::new_task`].
+    #[inline(never)]
+    pub(in crate::node) fn start(&mut self, request: Option<Deferred>, future: BoxedFuture) {
+        let index = self.vacant.pop().unwrap_or_else(|| {
+            self.running.push(None);
+            self.running.len() - 1
+        });
+        let place = &mut self.running[index];
+        // This proves that the assignment runs no destructor, so the task is written in place.
+        assert!(place.is_none());
+        *place = Some(Task { future, request });
+        self.woken.add(index);
+    }
+
+    /// Whether a task can continue or there are commands.
+    #[inline(always)]
+    pub(in crate::node) fn is_ready(&self) -> bool {
+        !self.woken.is_empty() || !self.shared.commands.borrow().is_empty()
+    }
+
+    /// Polls the tasks that are woken, and sends the responses of those that end.
+    #[inline(always)]
+    pub(in crate::node) fn run_round(&mut self, core: &mut Core, out: &mut OutBuffer) {
+        let Self { running, vacant, woken, shared } = self;
+        woken.run_round(
+            #[inline(always)]
+            |index, waker| {
+                let Some(place) = running.get_mut(index) else { return };
+                let Some(task) = place else { return };
+                shared.polled.set(Some((index, waker.data())));
+
+                // A result that leaves `catch_unwind` is copied several times.
+                let mut result = Poll::Pending;
+                let poll = || task.future.as_mut().poll(&mut Context::from_waker(waker), &mut result);
+                let polled = catch_unwind(AssertUnwindSafe(poll));
+                if polled.is_ok() && result.is_pending() {
+                    return;
+                }
+
+                vacant.push(index);
+                let Some(Task { future, request }) = place.take() else { return };
+                let dropped = catch_unwind(AssertUnwindSafe(|| shared.drop_task(future)));
+                if let Err(panic) = polled.and(dropped) {
+                    core.end_panicked_task(request, &*panic, out);
+                } else if let Poll::Ready(result) = &result {
+                    core.end_task(request, result, out);
+                }
+            },
+        );
+    }
+
+    #[inline(always)]
+    pub(in crate::node) fn next_command(&self) -> Option<Command<C>> {
+        self.shared.commands.borrow_mut().pop_front()
+    }
+
+    /// Drops all tasks, and the commands that they leave. A command can hold a handle, and so keep its own queue alive.
+    pub(in crate::node) fn clear(&mut self) {
+        self.running.clear();
+        self.vacant.clear();
+        while self.next_command().is_some() {}
+    }
+}

@@ -1,0 +1,154 @@
+//! Requests whose response is deferred.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::{fmt, mem, thread};
+
+use crate::burst::BurstSlab;
+use crate::telemetry::label::{Label, WHOLE};
+use crate::telemetry::metrics::KindId;
+use crate::time::Instant;
+
+/// A request whose response is deferred: see [`Context::defer`](crate::Context::defer).
+///
+/// If it is dropped without a response, for instance by a panic, or if the node ends first, its client gets error 13.
+/// A client that has [timed out](crate::Config::answer_within) gets no response.
+#[must_use = "a deferred request needs a response"]
+pub struct Deferred {
+    /// The key of the address, or [`NO_ADDRESS`] if the request has no `msg_id` or was answered.
+    key: usize,
+    table: Rc<Table>,
+}
+
+const NO_ADDRESS: usize = usize::MAX;
+
+/// The deferred requests of a node.
+#[derive(Debug)]
+pub(in crate::node) struct OpenRequests(Rc<Table>);
+
+#[derive(Debug, Default)]
+struct Table {
+    /// An address is `None` if the node has responded at its end.
+    addresses: RefCell<BurstSlab<Option<ReturnAddress>>>,
+    /// The requests that were dropped without a response.
+    abandoned: RefCell<Vec<(usize, DropCause)>>,
+}
+
+/// Why a request was dropped without a response.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::node) enum DropCause {
+    Handler,
+    Panic,
+}
+
+/// The data that the response to a deferred request needs.
+#[derive(Debug, Default)]
+pub(in crate::node) struct ReturnAddress {
+    pub(in crate::node) dest: Label<WHOLE>,
+    /// The digits of the `msg_id`, as the client wrote them.
+    pub(in crate::node) msg_id: Label<WHOLE>,
+    /// The request's type.
+    pub(in crate::node) kind: KindId,
+    pub(in crate::node) arrived: Instant,
+    /// When the client times out.
+    pub(in crate::node) until: Instant,
+}
+
+impl OpenRequests {
+    pub(in crate::node) fn new() -> Self {
+        Self(Rc::default())
+    }
+
+    /// Adds a request. `fill` writes its address in place, because a move would wait for the short stores of its labels.
+    #[inline(always)]
+    pub(super) fn insert_with(&self, fill: impl FnOnce(&mut ReturnAddress)) -> Deferred {
+        let mut addresses = self.0.addresses.borrow_mut();
+        let key = addresses.insert(const { None });
+        fill(addresses[key].get_or_insert_default());
+        self.deferred(key)
+    }
+
+    /// Adds a request that gets no response.
+    pub(super) fn insert_without_address(&self) -> Deferred {
+        self.deferred(NO_ADDRESS)
+    }
+
+    #[inline(always)]
+    fn deferred(&self, key: usize) -> Deferred {
+        Deferred { key, table: Rc::clone(&self.0) }
+    }
+
+    /// Whether a [`Deferred`] exists.
+    pub(in crate::node) fn is_in_use(&self) -> bool {
+        Rc::strong_count(&self.0) > 1
+    }
+
+    #[inline]
+    pub(in crate::node) fn has_abandoned(&self) -> bool {
+        !self.0.abandoned.borrow().is_empty()
+    }
+
+    /// Takes the newest request that was dropped without a response.
+    pub(in crate::node) fn pop_abandoned(&self) -> Option<(Deferred, DropCause)> {
+        let (key, cause) = self.0.abandoned.borrow_mut().pop()?;
+        Some((self.deferred(key), cause))
+    }
+
+    /// Takes the request with this sender and `msg_id`, if it was dropped without a response.
+    pub(in crate::node) fn take_abandoned(&self, src: &str, msg_id: &str) -> Option<Deferred> {
+        let (addresses, mut abandoned) = (self.0.addresses.borrow(), self.0.abandoned.borrow_mut());
+        let matches = |address: &ReturnAddress| address.dest.is(src) && address.msg_id.is(msg_id);
+        let index = abandoned.iter().rposition(|&(key, _)| addresses[key].as_ref().is_some_and(matches))?;
+        Some(self.deferred(abandoned.swap_remove(index).0))
+    }
+
+    /// Takes all requests from their owners, the oldest first. Responses of the owners are discarded after that.
+    pub(in crate::node) fn take_all(&self) -> Vec<Deferred> {
+        let mut addresses: Vec<_> =
+            self.0.addresses.borrow_mut().values_mut().filter_map(Option::take).collect();
+        addresses.sort_by_key(|address| address.arrived);
+        addresses.into_iter().map(|address| self.insert_with(|empty| *empty = address)).collect()
+    }
+}
+
+impl fmt::Debug for Deferred {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.with_address(|address| f.debug_tuple("Deferred").field(&address).finish())
+    }
+}
+
+impl Deferred {
+    /// Calls `read` with the address of the response, or with `None` if the request gets no response.
+    #[inline(always)]
+    pub(super) fn with_address<T>(&self, read: impl FnOnce(Option<&ReturnAddress>) -> T) -> T {
+        read(self.table.addresses.borrow().get(self.key).and_then(Option::as_ref))
+    }
+
+    /// Removes a request that gets its response now. Calls `respond` with the address, if it has one.
+    #[inline(always)]
+    pub(super) fn close(mut self, respond: impl FnOnce(&ReturnAddress)) {
+        let key = mem::replace(&mut self.key, NO_ADDRESS);
+        let mut addresses = self.table.addresses.borrow_mut();
+        if let Some(address) = addresses.get(key) {
+            if let Some(address) = address {
+                respond(address);
+            }
+            addresses.remove(key);
+        }
+    }
+
+    #[cold]
+    fn abandon(&self) {
+        let cause = if thread::panicking() { DropCause::Panic } else { DropCause::Handler };
+        self.table.abandoned.borrow_mut().push((self.key, cause));
+    }
+}
+
+impl Drop for Deferred {
+    #[inline]
+    fn drop(&mut self) {
+        if self.key != NO_ADDRESS {
+            self.abandon();
+        }
+    }
+}

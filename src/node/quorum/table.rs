@@ -1,0 +1,41 @@
+//! The table of quorum calls that wait for responses.
+
+use super::tally::{QuorumKey, Tally};
+use crate::burst::BurstSlab;
+use crate::node::executor::waiters::WaiterKey;
+
+/// The quorum calls of a node that were sent and have not ended. `C` is the type of a callback.
+pub(in crate::node) struct Quorums<C> {
+    pub(in crate::node) open: BurstSlab<OpenQuorum<C>>,
+    /// Number of quorum calls that the node has started.
+    started: u64,
+}
+
+pub(in crate::node) struct OpenQuorum<C> {
+    pub(in crate::node) key: QuorumKey,
+    pub(in crate::node) tally: Box<Tally>,
+    pub(super) caller: Caller<C>,
+}
+
+/// The code that gets the result of a quorum call.
+pub(in crate::node) enum Caller<C> {
+    /// The node waits for such a call before it exits.
+    Callback(C),
+    Waiter(WaiterKey),
+}
+
+impl<C> Quorums<C> {
+    pub(in crate::node) const fn new() -> Self {
+        Self { open: BurstSlab::new(), started: 0 }
+    }
+
+    pub(in crate::node) fn next_key(&mut self) -> QuorumKey {
+        let key = QuorumKey { index: self.open.vacant_key(), started: self.started };
+        self.started += 1;
+        key
+    }
+
+    pub(super) fn is_open(&self, key: QuorumKey) -> bool {
+        self.open.get(key.index).is_some_and(|quorum| quorum.key == key)
+    }
+}
