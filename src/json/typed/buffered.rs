@@ -7,7 +7,6 @@
 //! So the first valid body of each `type` is probed: it is also read with such a field twice. Only a struct with that field
 //! reports a duplicate.
 
-use std::any::type_name;
 use std::cell::RefCell;
 use std::sync::Once;
 
@@ -48,27 +47,6 @@ struct Known {
     shape: Shape,
     kind: Box<str>,
     reserved: Reserved,
-}
-
-/// Whether the visitor of a body without a list of fields buffers that body.
-///
-/// These visitors are private, so only their names identify them. For maps and `serde_json::Value`, this is a constant.
-#[inline(always)]
-pub(super) fn buffers<V>() -> bool {
-    match type_name::<V>().strip_prefix("serde") {
-        // `tag` and `untagged`
-        Some(rest) if rest.starts_with("::") => true,
-        Some(rest) if rest.starts_with("_core::") || rest.starts_with("_json::") => false,
-        // `flatten`
-        _ => type_name::<V>().contains("::__Visitor"),
-    }
-}
-
-/// Whether `T` is serde's buffer. That type is private, so only its name identifies it.
-#[inline(always)]
-pub(super) fn is_buffer<T>() -> bool {
-    let name = type_name::<T>();
-    name.starts_with("serde") && name.strip_suffix("<'_>").unwrap_or(name).ends_with("::content::Content")
 }
 
 /// Returns the result of an earlier probe, for a message of type `kind`.

@@ -1,6 +1,5 @@
 //! Values that pass through serde byte for byte.
 
-use std::any::type_name;
 use std::fmt;
 
 use serde_core::de::{self, Deserialize};
@@ -12,15 +11,10 @@ use super::probe::Probe;
 use super::read::Reader;
 use super::read_body::BodyReader;
 use super::transcode::transcode;
+use super::type_names::is_same_type;
 use super::write::{VALUE, Writer};
 use crate::json::pass::Pass;
 use crate::json::value::{Integer, Kind, OwnedValue, Value};
-
-/// Whether two types have the same name, without lifetimes. The compiler evaluates this function.
-#[inline(always)]
-fn is_same_type<A, B>() -> bool {
-    type_name::<A>() == type_name::<B>()
-}
 
 /// This crate's serializer writes the value byte for byte. Other serializers get the value by its type.
 impl Serialize for Value<'_> {

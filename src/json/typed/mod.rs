@@ -28,6 +28,7 @@ mod sort_naturals;
 mod sort_text;
 mod tables;
 mod transcode;
+mod type_names;
 mod untagged;
 mod variants;
 mod write;

@@ -8,11 +8,11 @@ use serde_core::de::{
     self, Deserialize, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, VariantAccess, Visitor,
 };
 
-use super::buffered::buffers;
 use super::find_type::{TYPE_KEY, find_type};
 use super::name::{RAW_VALUE, is_exact};
 use super::pass_value::Fallback;
 use super::read_body::has_reserved;
+use super::type_names::buffers;
 use crate::json::pass::Pass;
 use crate::json::tape::{Entry, Tag};
 

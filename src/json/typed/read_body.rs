@@ -10,12 +10,13 @@ use foldhash::fast::FixedState;
 use serde_core::de::value::StrDeserializer;
 use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
-use super::buffered::{Probe, Reserved, Shape, buffers, is_buffer, known};
+use super::buffered::{Probe, Reserved, Shape, known};
 use super::error::{Error, KIND};
 use super::key::Key;
 use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
+use super::type_names::{buffers, is_buffer};
 use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
 use crate::json::tape::Tree;
 use crate::json::text::Text;

@@ -3,8 +3,9 @@
 //! The order of a hash table can differ in each run. But `cas` compares stored values, and the same seed has to give the
 //! same bytes.
 
-use std::any::type_name;
 use std::cell::Cell;
+
+use super::type_names::{is_flattened_key, is_hash_table};
 
 thread_local! {
     /// Not a field of the writer, where each message would pay for it.
@@ -31,25 +32,16 @@ impl Drop for SortTables {
     }
 }
 
-/// Whether the collection `I` is sorted when it is written: a reference to a hash table is.
+/// Whether the collection `I` is sorted when it is written.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn sorts_collection<I>() -> bool {
-    const TABLES: [&str; 4] = [
-        "&std::collections::hash::map::HashMap<",
-        "&std::collections::hash::set::HashSet<",
-        "&hashbrown::map::HashMap<",
-        "&hashbrown::set::HashSet<",
-    ];
-    TABLES.iter().any(|table| type_name::<I>().starts_with(table)) && SORTS.get()
+    is_hash_table::<I>() && SORTS.get()
 }
 
-/// Whether single entries with keys of type `K` are sorted.
-///
-/// Code derived by serde passes each entry of a flattened map with a reference as its key, and the map can be a hash table.
-/// Keys of other maps are not references.
+/// Whether single entries with keys of type `K` are sorted. A flattened map can be a hash table.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn sorts_entries<K: ?Sized>() -> bool {
-    type_name::<K>().starts_with('&') && SORTS.get()
+    is_flattened_key::<K>() && SORTS.get()
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@ use std::iter;
 use serde_core::de::value::MapDeserializer;
 use serde_core::de::{self, Deserialize, IntoDeserializer, Visitor};
 
-use super::buffered::is_buffer;
 use super::error::Error;
 use super::read_body::BodyReader;
+use super::type_names::is_buffer;
 use super::variants::Lookup;
 
 /// Reads a body that did not fit `T` as it is. Returns `None` if `T` is no untagged enum, or if no variant fits.

@@ -2,7 +2,6 @@
 //!
 //! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
-use std::any::type_name;
 use std::fmt;
 use std::mem;
 use std::ops::Range;
@@ -16,6 +15,7 @@ use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
+use super::type_names::is_integer;
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
 use crate::json::write_number::NumberList;
@@ -70,14 +70,6 @@ const SMALL_SET: usize = 12;
 
 /// From this many elements on, an array of integers is written through a [`NumberList`].
 const LONG_ARRAY: usize = 16;
-
-/// Whether `T` is a usual integer, or a reference to one. A probe of any other type can have an effect. The compiler
-/// evaluates this function.
-#[inline(always)]
-fn is_integer<T>() -> bool {
-    let name = type_name::<T>();
-    matches!(name, "&i64" | "&u64" | "&usize" | "&i32" | "&u32" | "i64" | "u64" | "usize" | "i32" | "u32")
-}
 
 /// What a [`Writer`] writes.
 pub(super) type Form = u8;
