@@ -5,14 +5,14 @@ use std::{fmt, mem};
 use super::cluster::Cluster;
 use super::config::Config;
 use super::context::{Backlog, Context};
-use super::dispatch::{dispatch, recover, settle};
-use super::handler::{Handler, Input, TakeOffer};
+use super::dispatch::{dispatch, recover, run_ready_tasks};
+use super::handler::{Handler, Input, TryOnePass};
 use super::request::Request;
 use super::running::{HandlerBox, Running};
 use crate::assertions::fail_test;
 use crate::store::{BadRecord, Records};
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{ReadStatus, UnreadLines};
+use crate::wire::one_pass::{OnePass, UnreadLines};
 
 /// Creates a node's handler when `init` arrives, so its state can depend on the node's id and peers.
 ///
@@ -82,21 +82,21 @@ impl<H> Running<H> {
 }
 
 /// Passes unread lines to the handler, once it exists.
-fn take_offer<H: Handler>(
+fn try_one_pass<H: Handler>(
     at_init: &mut HandlerBox<AtInit<H>>,
     unread: UnreadLines<'_, '_>,
     cx: &mut Context<'_, AtInit<H>>,
-) -> ReadStatus {
-    let (Some(running), Some(take)) = (&mut at_init.running, H::__TAKE_OFFER) else {
-        return ReadStatus::NotNow;
+) -> OnePass {
+    let (Some(running), Some(read)) = (&mut at_init.running, H::__TAKE_OFFER) else {
+        return OnePass::ParseOnly;
     };
     let (handler, mut cx) = running.enter(cx);
-    take(handler, unread, &mut cx)
+    read(handler, unread, &mut cx)
 }
 
 impl<H: Handler> Handler for AtInit<H> {
-    const __TAKE_OFFER: Option<TakeOffer<Self>> =
-        if H::__TAKE_OFFER.is_some() { Some(take_offer) } else { None };
+    const __TAKE_OFFER: Option<TryOnePass<Self>> =
+        if H::__TAKE_OFFER.is_some() { Some(try_one_pass) } else { None };
 
     fn config() -> Config {
         H::config()
@@ -121,7 +121,7 @@ impl<H: Handler> Handler for AtInit<H> {
 
         let (handler, mut cx) = running.enter(cx);
         handler.on_init(&mut cx);
-        settle(handler, &mut cx);
+        run_ready_tasks(handler, &mut cx);
     }
 
     /// Gets requests only if the constructor has panicked or a record was unreadable.

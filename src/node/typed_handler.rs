@@ -4,13 +4,13 @@ use serde_core::Deserialize;
 
 use super::config::Config;
 use super::context::Context;
-use super::dispatch::{run_request, settle};
-use super::handler::{Handler, TakeOffer, unexpected_record};
+use super::dispatch::{run_ready_tasks, run_request};
+use super::handler::{Handler, TryOnePass, unexpected_record};
 use super::request::Request;
 use super::running::HandlerBox;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{ReadStatus, UnreadLines};
+use crate::wire::one_pass::{OnePass, UnreadLines};
 use crate::wire::out::HIGH_WATER;
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node.
@@ -107,7 +107,7 @@ pub trait TypedHandler: Sized + 'static {
 
 #[diagnostic::do_not_recommend]
 impl<H: TypedHandler> Handler for H {
-    const __TAKE_OFFER: Option<TakeOffer<Self>> = Some(take_offer);
+    const __TAKE_OFFER: Option<TryOnePass<Self>> = Some(try_one_pass);
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         TypedHandler::on_request(self, request.parse()?, request, cx)
@@ -138,18 +138,20 @@ impl<H: TypedHandler> Handler for H {
     }
 }
 
-/// Reads requests in one pass, and does for each what [`take_line`](super::dispatch::take_line) does.
+/// Reads requests in one pass, and runs the handler and the ready tasks for each.
+///
+/// It leaves all other work to [`line_handler`](super::dispatch::line_handler): `init`, responses, and the boundary.
 #[inline(never)]
-fn take_offer<H: TypedHandler>(
+fn try_one_pass<H: TypedHandler>(
     handler: &mut HandlerBox<H>,
     unread: UnreadLines<'_, '_>,
     cx: &mut Context<'_, H>,
-) -> ReadStatus {
+) -> OnePass {
     if cx.core.boundary.is_on() {
-        return ReadStatus::Refused;
+        return OnePass::ParseAndLearn;
     }
     if cx.core.cluster.is_none() {
-        return ReadStatus::NotNow;
+        return OnePass::ParseOnly;
     }
 
     unread.take(
@@ -157,7 +159,7 @@ fn take_offer<H: TypedHandler>(
         |body, envelope| {
             // The previous request can have switched the boundary on.
             if cx.core.boundary.is_on() || !cx.core.is_receiver(envelope) || envelope.body.kind == "init" {
-                return ReadStatus::Refused;
+                return OnePass::ParseAndLearn;
             }
             cx.core.writer.counters.lines += 1;
             cx.core.writer.record_received(envelope, true);
@@ -169,8 +171,8 @@ fn take_offer<H: TypedHandler>(
                     cx,
                 )
             });
-            settle(handler, cx);
-            if cx.out.len() < HIGH_WATER { ReadStatus::Taken } else { ReadStatus::Full }
+            run_ready_tasks(handler, cx);
+            if cx.out.len() < HIGH_WATER { OnePass::Handled } else { OnePass::OutputFull }
         },
     )
 }

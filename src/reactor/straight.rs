@@ -17,7 +17,7 @@ impl Reactor {
     pub(super) fn is_quiet(&self) -> bool {
         self.is_waiting()
             && !self.is_stopping
-            && self.log.is_none()
+            && self.durable_log.is_none()
             && !self.trace.is_on()
             && !self.buffers_log
     }

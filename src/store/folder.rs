@@ -182,7 +182,7 @@ impl Log {
         if mem::take(&mut self.database.has_dropped_commit) {
             warn!(
                 "data folder {}: dropped the last commit, which is unfinished or damaged. An unfinished commit is normal \
-                 after a crash. A damaged one can have acknowledged writes",
+                 after a crash. A damaged one may contain acknowledged writes",
                 folder.display()
             );
         }

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use super::*;
 
 const TICK: u64 = 1 << TICK_BITS;
-const TURN: u64 = TICK * SLOTS as u64;
+const ROTATION: u64 = TICK * SLOTS as u64;
 
 const fn at(micros: u64) -> Instant {
     Instant::from_micros(micros)
@@ -41,7 +41,7 @@ fn an_empty_wheel_has_no_deadline() {
 
 #[test]
 fn a_timer_fires_at_its_microsecond_and_not_before() {
-    for deadline in [1, TICK - 1, TICK, TICK + 1, TURN - 1, TURN, 5 * TURN + 7, u64::MAX] {
+    for deadline in [1, TICK - 1, TICK, TICK + 1, ROTATION - 1, ROTATION, 5 * ROTATION + 7, u64::MAX] {
         let (mut wheel, _) = wheel_with(&[deadline]);
         assert_eq!(wheel.next_deadline(), Some(at(deadline)));
         assert_eq!(wheel.pop_expired(at(deadline - 1)), None);
@@ -51,9 +51,9 @@ fn a_timer_fires_at_its_microsecond_and_not_before() {
 }
 
 #[test]
-fn timers_fire_in_order_within_a_tick_and_across_ticks_and_turns() {
-    let (mut wheel, _) = wheel_with(&[2 * TURN, 9, TURN + 5, TICK, 5, TURN - 1]);
-    assert_eq!(expired(&mut wheel, 2 * TURN), [4, 1, 3, 5, 2, 0]);
+fn timers_fire_in_order_within_a_tick_and_across_ticks_and_rotations() {
+    let (mut wheel, _) = wheel_with(&[2 * ROTATION, 9, ROTATION + 5, TICK, 5, ROTATION - 1]);
+    assert_eq!(expired(&mut wheel, 2 * ROTATION), [4, 1, 3, 5, 2, 0]);
 }
 
 #[test]
@@ -73,9 +73,9 @@ fn a_held_timer_is_due_only_after_its_release_and_later_by_the_delay() {
     assert_eq!(expired(&mut wheel, 20), [0]);
     assert_eq!((wheel.len(), wheel.next_deadline()), (2, None));
 
-    wheel.release(Duration::from_micros(TURN));
-    assert_eq!(wheel.pop_expired(at(TURN + 4)), None);
-    assert_eq!(expired(&mut wheel, TURN + 5), [1, 2]);
+    wheel.release(Duration::from_micros(ROTATION));
+    assert_eq!(wheel.pop_expired(at(ROTATION + 4)), None);
+    assert_eq!(expired(&mut wheel, ROTATION + 5), [1, 2]);
 }
 
 #[test]
@@ -94,20 +94,20 @@ fn a_held_timer_can_be_cancelled_before_and_after_its_release() {
 }
 
 #[test]
-fn a_timer_of_a_later_turn_does_not_fire_with_its_slot() {
-    let (mut wheel, _) = wheel_with(&[5, TURN + 5]);
-    assert_eq!(expired(&mut wheel, TURN + 4), [0]);
-    assert_eq!(expired(&mut wheel, TURN + 5), [1]);
+fn a_timer_of_a_later_rotation_does_not_fire_with_its_slot() {
+    let (mut wheel, _) = wheel_with(&[5, ROTATION + 5]);
+    assert_eq!(expired(&mut wheel, ROTATION + 4), [0]);
+    assert_eq!(expired(&mut wheel, ROTATION + 5), [1]);
 }
 
 #[test]
 fn a_deadline_that_has_passed_is_due_at_once_and_before_later_ones() {
-    let (mut wheel, _) = wheel_with(&[TURN, TURN + 1]);
-    assert_eq!(expired(&mut wheel, TURN), [0]);
+    let (mut wheel, _) = wheel_with(&[ROTATION, ROTATION + 1]);
+    assert_eq!(expired(&mut wheel, ROTATION), [0]);
 
     wheel.insert(at(3), 2);
     assert_eq!(wheel.next_deadline(), Some(at(3)));
-    assert_eq!(expired(&mut wheel, TURN + 1), [2, 1]);
+    assert_eq!(expired(&mut wheel, ROTATION + 1), [2, 1]);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_stale_key_cancels_nothing() {
 
 #[test]
 fn the_next_deadline_follows_each_cancel() {
-    let deadlines = [1, 2, TICK, 70 * TICK, TURN - 1, TURN + 1, 9 * TURN, u64::MAX];
+    let deadlines = [1, 2, TICK, 70 * TICK, ROTATION - 1, ROTATION + 1, 9 * ROTATION, u64::MAX];
     let (mut wheel, keys) = wheel_with(&deadlines);
     for (deadline, key) in deadlines.into_iter().zip(keys) {
         assert_eq!(wheel.next_deadline(), Some(at(deadline)));
@@ -161,25 +161,26 @@ fn any_entry_of_a_heap_can_be_cancelled() {
 #[test]
 fn the_search_wraps_around_to_the_slots_before_its_start() {
     // Slots 5, 2 and 3 share a word of the bitmap. Slot 100 comes between them in the search.
-    let (mut wheel, _) = wheel_with(&[5 * TICK, TURN + 3 * TICK, 100 * TICK, TURN + 2 * TICK]);
-    assert_eq!(expired(&mut wheel, 2 * TURN), [0, 2, 3, 1]);
+    let (mut wheel, _) = wheel_with(&[5 * TICK, ROTATION + 3 * TICK, 100 * TICK, ROTATION + 2 * TICK]);
+    assert_eq!(expired(&mut wheel, 2 * ROTATION), [0, 2, 3, 1]);
 }
 
 #[test]
-fn the_smallest_bound_is_next_if_this_turn_has_no_timer() {
-    let (mut wheel, _) = wheel_with(&[0, 7 * TURN + TICK, 3 * TURN + 2 * TICK, 5 * TURN + 3 * TICK]);
-    assert_eq!(expired(&mut wheel, 8 * TURN), [0, 2, 3, 1]);
+fn the_smallest_bound_is_next_if_this_rotation_has_no_timer() {
+    let (mut wheel, _) =
+        wheel_with(&[0, 7 * ROTATION + TICK, 3 * ROTATION + 2 * TICK, 5 * ROTATION + 3 * TICK]);
+    assert_eq!(expired(&mut wheel, 8 * ROTATION), [0, 2, 3, 1]);
 }
 
 #[test]
-fn a_deadline_one_turn_ahead_is_not_in_this_turn() {
-    let (mut wheel, _) = wheel_with(&[0, TURN, TICK]);
-    assert_eq!(expired(&mut wheel, TURN), [0, 2, 1]);
+fn a_deadline_one_rotation_ahead_is_not_in_this_rotation() {
+    let (mut wheel, _) = wheel_with(&[0, ROTATION, TICK]);
+    assert_eq!(expired(&mut wheel, ROTATION), [0, 2, 1]);
 }
 
 #[test]
 fn a_slot_is_occupied_until_its_last_timer_is_removed() {
-    let (mut wheel, keys) = wheel_with(&[70 * TICK, TURN + 70 * TICK, 71 * TICK]);
+    let (mut wheel, keys) = wheel_with(&[70 * TICK, ROTATION + 70 * TICK, 71 * TICK]);
     wheel.cancel(keys[0]);
     assert!(is_occupied(&wheel, 70));
 
@@ -212,15 +213,15 @@ fn a_pop_before_the_bound_of_the_current_slot_does_not_search() {
     assert!(!wheel.earliest.exact);
 }
 
-/// Returns a deadline near `now`, equal to another one, in a later turn, in the past, or the first or last instant.
+/// Returns a deadline near `now`, equal to another one, in a later rotation, in the past, or the first or last instant.
 fn random_deadline(rng: &mut Rng, now: u64) -> Instant {
     let delay = match rng.u8(..10) {
         0..3 => rng.u64(..4 * TICK),
         3 => rng.u64(..4),
-        4 => rng.u64(..2 * TURN),
-        5 | 6 => rng.u64(..4) * TURN + rng.u64(..3),
+        4 => rng.u64(..2 * ROTATION),
+        5 | 6 => rng.u64(..4) * ROTATION + rng.u64(..3),
         7 => rng.u64(..),
-        8 => return at(now.saturating_sub(rng.u64(..2 * TURN))),
+        8 => return at(now.saturating_sub(rng.u64(..2 * ROTATION))),
         _ => return if rng.bool() { Instant::START } else { Instant::END },
     };
     at(now.saturating_add(delay))
@@ -248,7 +249,7 @@ fn a_wheel_behaves_like_a_sorted_map() {
                     stale_keys.push(key);
                 }
                 8..13 => {
-                    let step_max = [3 * TICK, TURN, 10_000 * TURN][rng.usize(..3)];
+                    let step_max = [3 * TICK, ROTATION, 10_000 * ROTATION][rng.usize(..3)];
                     now = now.saturating_add(rng.u64(..step_max));
                 }
                 _ => {
@@ -280,7 +281,8 @@ fn a_wheel_behaves_like_a_sorted_map() {
 #[ignore = "slow"]
 fn many_timers_in_one_slot_are_as_fast_as_a_heap() {
     const CROWD: u64 = 200_000;
-    let crowds: [fn(u64) -> u64; 4] = [|_| TURN - 1, |i| i % TICK, |i| i * TURN, |i| (CROWD - i) * TURN];
+    let crowds: [fn(u64) -> u64; 4] =
+        [|_| ROTATION - 1, |i| i % TICK, |i| i * ROTATION, |i| (CROWD - i) * ROTATION];
     for crowd in crowds {
         let mut wheel = Wheel::new();
         let deadlines = (0..CROWD).map(|i| at(crowd(i * 7_919 % CROWD)));
@@ -293,7 +295,7 @@ fn many_timers_in_one_slot_are_as_fast_as_a_heap() {
                 assert!(wheel.cancel(key).is_some());
             } else {
                 let (deadline, ()) = wheel.pop_expired(next).expect("one is due");
-                wheel.insert(deadline + Duration::from_micros(3 * TURN), ());
+                wheel.insert(deadline + Duration::from_micros(3 * ROTATION), ());
                 wheel.cancel(key);
             }
         }

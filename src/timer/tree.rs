@@ -1,4 +1,4 @@
-//! Finds the earliest slot of a wheel in which many slots have only timers of later turns.
+//! Finds the earliest slot of a wheel in which many slots have only timers of later rotations.
 
 use crate::time::Instant;
 

@@ -1,7 +1,7 @@
 //! Reads a request in one pass, straight into the type of its body.
 //!
 //! At any doubt the line stays in its buffer, unchanged. The [reader](super::reader) then parses it whole, and learns its
-//! template if it can. Templates come first, so later lines of this layout, such as responses, are not offered again.
+//! template if it can. Templates come first, so later lines of this layout, such as responses, do not get here.
 
 use std::borrow::Cow;
 use std::mem::ManuallyDrop;
@@ -35,49 +35,49 @@ pub struct UnreadLines<'l, 'r> {
     pub(super) templates: &'r mut Templates,
 }
 
-/// The result of reading [`UnreadLines`].
+/// What the reader does next, after it has tried to read [`UnreadLines`] in one pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadStatus {
-    /// At least one line is taken.
-    Taken,
-    /// The same, and the receiver can take no further line.
-    Full,
-    /// The next line needs another reader, and so do all lines of its layout.
-    Refused,
-    /// The next line needs another reader, but a later line of its layout may not.
-    NotNow,
+pub enum OnePass {
+    /// At least one line is handled: go on with the next one.
+    Handled,
+    /// The same, but stop: the output has no room for further responses.
+    OutputFull,
+    /// Parse the next line whole, and learn its template. One pass does not suit any line of its layout.
+    ParseAndLearn,
+    /// Parse the next line whole, without a template. One pass may suit a later line of its layout.
+    ParseOnly,
 }
 
 impl<'l> UnreadLines<'l, '_> {
-    /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`ReadStatus::Taken`]. If there are templates,
+    /// Passes requests whose bodies are a `T` to `handle`, as long as it returns [`OnePass::Handled`]. If there are templates,
     /// this ends after one line, because they come first.
     ///
     /// `handle` takes the body out of its `Option`. By value, each closure on the way would copy it.
     #[inline(always)]
     pub(crate) fn take<T: Deserialize<'l>>(
         self,
-        mut handle: impl FnMut(&mut Option<T>, &Envelope<'_>) -> ReadStatus,
-    ) -> ReadStatus {
+        mut handle: impl FnMut(&mut Option<T>, &Envelope<'_>) -> OnePass,
+    ) -> OnePass {
         let Self { lines, templates } = self;
-        let Some((bytes, text)) = lines.ahead() else { return ReadStatus::NotNow };
+        let Some((bytes, text)) = lines.ahead() else { return OnePass::ParseOnly };
         let end = if templates.known.is_empty() { text.len() } else { 0 };
         let has_few_templates = FEW_TEMPLATES.contains(&templates.known.len());
         let (nested, tape) = templates.memory();
-        let Some(pass) = Pass::new(bytes, text, nested, tape) else { return ReadStatus::NotNow };
+        let Some(pass) = Pass::new(bytes, text, nested, tape) else { return OnePass::ParseOnly };
 
         // One guard for all lines: a body that leaves a guard is copied.
         let mut is_in_type = false;
         let result = catch_unwind(AssertUnwindSafe(|| {
             let mut body = BodyPass::new(pass);
             loop {
-                let status = take_line(&mut body, lines, has_few_templates, &mut is_in_type, &mut handle);
-                if status != Some(ReadStatus::Taken) || body.pass.at() >= end {
-                    return status.unwrap_or(ReadStatus::Refused);
+                let status = read_request(&mut body, lines, has_few_templates, &mut is_in_type, &mut handle);
+                if status != Some(OnePass::Handled) || body.pass.at() >= end {
+                    return status.unwrap_or(OnePass::ParseAndLearn);
                 }
             }
         }));
         // The other reader repeats a panic of `T`, if the line is a request at all.
-        result.unwrap_or_else(|panic| if is_in_type { ReadStatus::Refused } else { resume_unwind(panic) })
+        result.unwrap_or_else(|panic| if is_in_type { OnePass::ParseAndLearn } else { resume_unwind(panic) })
     }
 }
 
@@ -85,13 +85,13 @@ impl<'l> UnreadLines<'l, '_> {
 ///
 /// `is_in_type` is set while `T` reads the body.
 #[inline(always)]
-fn take_line<'l, T: Deserialize<'l>>(
+fn read_request<'l, T: Deserialize<'l>>(
     body: &mut BodyPass<'l, '_>,
     lines: &mut Lines<'l>,
     leaves_flat_body: bool,
     is_in_type: &mut bool,
-    handle: &mut impl FnMut(&mut Option<T>, &Envelope<'_>) -> ReadStatus,
-) -> Option<ReadStatus> {
+    handle: &mut impl FnMut(&mut Option<T>, &Envelope<'_>) -> OnePass,
+) -> Option<OnePass> {
     let start = body.pass.at();
     body.pass.start_line();
     let mut head = Head::default();
@@ -116,7 +116,7 @@ fn take_line<'l, T: Deserialize<'l>>(
     let all = body.pass.text();
     let text = Text { line: all.get(start..body.pass.at() - 1)?, ..all };
     if !lines.allows(text.line.len()) {
-        return Some(ReadStatus::NotNow);
+        return Some(OnePass::ParseOnly);
     }
 
     let tape = LazyTape::new(text, range);
@@ -128,7 +128,7 @@ fn take_line<'l, T: Deserialize<'l>>(
         is_bare: !head.has_id,
     });
     let status = handle(&mut value, &envelope);
-    if matches!(status, ReadStatus::Taken | ReadStatus::Full) {
+    if matches!(status, OnePass::Handled | OnePass::OutputFull) {
         lines.advance(text.line.len());
     }
     Some(status)
