@@ -62,6 +62,11 @@ impl Latency {
         Self { mean, spread: Distribution::Constant }
     }
 
+    /// Whether the messages of a link arrive in the order in which they were sent.
+    pub(crate) const fn keeps_order(self) -> bool {
+        matches!(self.spread, Distribution::Constant | Distribution::Local)
+    }
+
     /// Describes the latency for a seed that has drawn it. Returns `None` if it is no longer than the local one.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn describe_drawn(self) -> Option<String> {
@@ -214,7 +219,8 @@ pub struct Network {
     due: Vec<Instant>,
     /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
-    /// Whether new messages take a microsecond in place of their latency. They still wait for earlier messages.
+    /// Whether new messages take a microsecond in place of their latency. They still wait for those that they
+    /// [must follow](Latency::keeps_order).
     pub(crate) skips_latency: bool,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,
@@ -257,8 +263,11 @@ impl Network {
         let mut latency = self.latency.quantile(decisions.uniform(Decision::Latency));
         if let Some(now) = now {
             if self.skips_latency {
-                // Only the local latency has the times of each link.
-                let earlier = self.due.get(link).copied().unwrap_or(self.last_due);
+                let earlier = match self.latency.spread {
+                    Distribution::Local => self.due[link],
+                    Distribution::Constant => self.last_due,
+                    Distribution::Uniform | Distribution::Exponential => now,
+                };
                 latency = latency.min(earlier - now).max(Duration::from_micros(1));
             }
             if let Some(due) = self.due.get_mut(link) {

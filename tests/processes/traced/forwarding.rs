@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use super::evidence::results;
 use super::gaps::stdout;
 use crate::support::{installed, numbered_folder, python};
 
 const ENDLESS: &str = "nodes send without end";
 
 /// A broadcast in a ring. The argument says when a node sends: `known` for each value that it gets, `timer` each 2 ms.
-/// With `loses`, it forwards known values and n0 reads nothing.
+/// With `loses`, it forwards known values and n0 reads nothing. With `twice`, each value that it gets causes two messages.
 const RING: &str = "
 import json, sys, threading, time
 values, lock, mode = set(), threading.Lock(), sys.argv[1]
@@ -31,6 +32,7 @@ for line in sys.stdin:
         new = body['values'] if 'values' in body else [body['message']]
         values.update(new)
         if mode != 'timer': send(successor, type='gossip', values=new)
+        if mode == 'twice': send(successor, type='gossip', values=new)
     if 'msg_id' in body: send(message['src'], type=body['type'] + '_ok', in_reply_to=body['msg_id'], **fields)
 ";
 
@@ -50,6 +52,19 @@ fn a_ring_with_a_latency_is_named_after_its_test_and_hides_no_lost_value() {
 
     let output = stdout(root, &format!("{test} -- loses"), "", 1);
     assert!(output.contains("lost value") && output.contains(ENDLESS), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_growing_flood_with_a_random_latency_is_named_early() {
+    let Some(root) = &prepare() else { return };
+    for distribution in ["uniform", "exponential"] {
+        let test = format!("test --seed 1 --latency 10 --latency-dist {distribution} {SHORT} -- twice");
+        let output = stdout(root, &test, "", 2);
+        assert!(output.contains(ENDLESS), "{output}");
+        let sent = &results(&root.join("store/latest"))["messages"]["servers"]["sent"];
+        assert!(sent.as_u64().unwrap() < 150_000, "{sent}");
+    }
 }
 
 #[test]
