@@ -85,7 +85,8 @@ pub(super) fn check_key(event: &Event, request: &Data) -> Result<(), InvalidEven
     else {
         return Ok(());
     };
-    if own == expected || expected.item(0).is_some_and(|outer| *outer == *own) {
+    let is_own = |key: &Data| key.with_sorted_maps() == own.with_sorted_maps();
+    if is_own(expected) || expected.item(0).is_some_and(|outer| is_own(&outer)) {
         return Ok(());
     }
     Err(InvalidEvent::new(format!("the key of the invocation, {expected}"), own))

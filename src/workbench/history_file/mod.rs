@@ -155,7 +155,8 @@ pub(crate) fn read_values(
         };
         let Some(mut members) = members else { continue };
 
-        pairing.take_version(&mut members).map_err(|error| error.at_line(line))?;
+        let is_json = matches!(record, Record::Map(_)) && is_json(text);
+        pairing.take_version(&mut members, is_json).map_err(|error| error.at_line(line))?;
         let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
         pairing.add(event).map_err(|error| error.at_line(line))?;
         limits.check(&pairing.memory, line)?;

@@ -177,12 +177,14 @@ impl<'a> Pairing<'a> {
     }
 
     /// Removes the version of `history.jsonl` from its first record, and refuses another one.
-    pub(super) fn take_version(&mut self, members: &mut Members) -> Result<(), InvalidEvent> {
+    pub(super) fn take_version(&mut self, members: &mut Members, is_json: bool) -> Result<(), InvalidEvent> {
         let position =
             |wanted: &str| members.iter().position(|(name, _)| name.trim_start_matches(':') == wanted);
         let Some(index) = position("version").filter(|_| self.first.is_none()) else { return Ok(()) };
-        self.is_own =
-            index + 1 == members.len() && position("index") == Some(0) && position("node").is_some();
+        self.is_own = is_json
+            && index + 1 == members.len()
+            && position("index") == Some(0)
+            && position("node").is_some();
         // For a workload program, the file of another tool can have this field too.
         if matches!(self.form, Form::Fields) && !self.is_own {
             return Ok(());

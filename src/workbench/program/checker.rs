@@ -45,7 +45,7 @@ fn list_counts(counts: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
     (!items.is_empty()).then(|| items.join(", "))
 }
 
-pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, source: Source) -> Checked {
+pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, mut source: Source) -> Checked {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (index, Invocation { operation, interval, outcome, is_probe, .. }) in history.iter().enumerate() {
         if !is_probe && outcome.completion() != Completion::Fail {
@@ -58,8 +58,10 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, so
     let (mut calls, mut wrong, mut undecided) = (0, Vec::new(), Vec::new());
     for (key, operations) in groups {
         let mut group = Group::new(program, history, names);
-        // One wrong key decides the verdict, so the later ones need no long search.
-        match find_order(&operations, &mut group, if wrong.is_empty() { source } else { Source::Test }) {
+        if source == Source::Recording && !wrong.is_empty() {
+            source = Source::InvalidRecording;
+        }
+        match find_order(&operations, &mut group, source) {
             Order::Found => {}
             Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
             Order::LimitReached(limit, furthest) if !program.has_ended() => {

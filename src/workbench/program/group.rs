@@ -136,6 +136,7 @@ impl<'a> Group<'a> {
             (Source::Test, _) => ": use more keys, or a smaller state",
             (Source::Recording, Limit::Memory) => ": let the model keep a smaller state",
             (Source::Recording, _) => "",
+            (Source::InvalidRecording, _) => " (the limit is lower after a wrong key)",
         };
         let limit = match limit {
             Limit::Memory => format!("of {RESULT_MEBIBYTES_MAX} MiB of states"),

@@ -208,7 +208,7 @@ for line in sys.stdin:
 
 #[test]
 fn step_gets_the_fields_beside_the_value() {
-    let history = "{:process 0 :type :invoke :f :a :value {:b 1} :b 2 :version 7 :node \"n3\" :index 0 :time 0}\n\
+    let history = "{:index 0 :process 0 :type :invoke :f :a :value {:b 1} :b 2 :time 0 :node \"n3\" :version 7}\n\
                    {:process 0 :type :ok :f :a :value 3 :token 7 :key 5 :index 1 :time 1}\n";
     let Some(root) = &with_history("{'wrong': json.dumps([call['request'], call['response']])}", history)
     else {
@@ -233,6 +233,9 @@ fn independent_keys_divide_the_history() {
     fs::write(root.join("history"), format!("{history}1 :invoke :get [2 nil]\n1 :ok :get [3 nil]\n"))
         .unwrap();
     assert_has(&run_in(root, independent, 254), &["line 10", "the key of the invocation"]);
+    let reordered = "1 :invoke :get [{:a 1 :b 2} nil]\n1 :ok :get [{:b 2 :a 1} nil]\n";
+    fs::write(root.join("history"), format!("{history}{reordered}")).unwrap();
+    run_in(root, independent, 0);
     fs::write(root.join("history"), format!("{history}1 :invoke :get nil\n")).unwrap();
     assert_has(&run_in(root, independent, 254), &["line 9", "[key value]"]);
     assert!(!run_in(root, CHECK, 1).contains("--independent"));

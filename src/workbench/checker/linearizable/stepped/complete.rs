@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use smallvec::SmallVec;
 
-use super::CONFIGURATION_MEBIBYTES_MAX;
+use super::TRIES_MAX;
 use super::steps::{Operation, State, Steps};
 use crate::workbench::checker::Interval;
 use crate::workbench::checker::linearizable::search::{Model, Search};
@@ -23,6 +23,18 @@ pub(super) struct DeadEnd {
     pub(super) order: Vec<Link>,
 }
 
+/// The maximum steps of a search, and the maximum size of the configurations that it stores.
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) tries: u64,
+    pub(super) stored_bytes: usize,
+}
+
+impl Limits {
+    /// The few steps of a test also bound its memory.
+    pub(super) const OF_TEST: Self = Self { tries: TRIES_MAX, stored_bytes: usize::MAX };
+}
+
 /// What a search has used up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exhausted {
@@ -36,15 +48,16 @@ pub(super) enum Exhausted {
 pub(super) fn search(
     operations: &[Operation],
     steps: &mut Steps<'_>,
-    tries_max: u64,
+    limits: Limits,
 ) -> (Result<bool, Exhausted>, Option<DeadEnd>) {
     let (indeterminate, successful): (Vec<Operation>, _) =
         operations.iter().partition(|operation| operation.is_indeterminate);
     // An operation that timed out has usually taken effect soon, or never. So the newest ones are tried first.
     let groups = indeterminate.into_iter().rev().map(|operation| vec![operation]).collect();
+    let branches = vec![0; operations.len() + 1];
     let model =
-        Function { steps, branches: vec![0; operations.len() + 1], furthest: None, order: Vec::new() };
-    let mut search = Search::of_model(model, successful, groups, 0, tries_max);
+        Function { steps, bytes_max: limits.stored_bytes, branches, furthest: None, order: Vec::new() };
+    let mut search = Search::of_model(model, successful, groups, 0, limits.tries);
 
     let has_order =
         search.has_order().ok_or(if search.is_full() { Exhausted::Memory } else { Exhausted::Steps });
@@ -55,6 +68,7 @@ pub(super) fn search(
 
 struct Function<'a, 'b> {
     steps: &'a mut Steps<'b>,
+    bytes_max: usize,
     /// For each position of the order, which of its next states the operation there takes.
     branches: Vec<usize>,
     /// The best dead end, and its order.
@@ -67,7 +81,7 @@ type Rank = (usize, Reverse<usize>, usize);
 
 impl Search<Function<'_, '_>> {
     fn is_full(&self) -> bool {
-        self.stored_bytes > CONFIGURATION_MEBIBYTES_MAX << 20
+        self.stored_bytes > self.model.bytes_max
     }
 
     fn next_states(&mut self, operation: Operation, state: State) -> &[State] {

@@ -9,7 +9,7 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-use self::complete::Exhausted;
+use self::complete::{Exhausted, Limits};
 pub(crate) use self::proof::{Judged, Stuck};
 use self::steps::{Budget, Steps};
 pub(crate) use self::steps::{Object, Operation, State, Stepped};
@@ -17,7 +17,7 @@ pub(crate) use self::steps::{Object, Operation, State, Stepped};
 /// Maximum results of the function in the complete search of a test. Each state of a result counts.
 pub(crate) const STATES_MAX: usize = 20_000;
 
-/// Maximum size of the new results in the complete search, and of the configurations that it stores.
+/// Maximum size of the new results in the complete search, and of the configurations that it stores for a recording.
 pub(crate) const RESULT_MEBIBYTES_MAX: usize = 256;
 pub(crate) const CONFIGURATION_MEBIBYTES_MAX: usize = 768;
 
@@ -35,6 +35,8 @@ pub(crate) enum Source {
     /// A search checks many tests, and its workload can choose smaller keys.
     Test,
     Recording,
+    /// A recording that has a wrong key. That decides the verdict, so its other keys get only the steps of a test.
+    InvalidRecording,
 }
 
 pub(crate) enum Order {
@@ -55,14 +57,14 @@ pub(crate) enum Limit {
 /// Searches for an order of operations, which are in the order of their requests.
 pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, source: Source) -> Order {
     let factor = match source {
-        Source::Test => 1,
+        Source::Test | Source::InvalidRecording => 1,
         Source::Recording => FACTOR_OF_RECORDING + operations.len() / OPERATIONS_PER_FACTOR,
     };
     let search = Budget { states: factor * STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 };
     let mut steps = Steps::new(object);
 
     steps.begin_phase(search.divided_by(2));
-    if source == Source::Recording && guess::fits_as_invoked(operations, &mut steps) {
+    if source != Source::Test && guess::fits_as_invoked(operations, &mut steps) {
         return Order::Found;
     }
     steps.begin_phase(search.divided_by(2));
@@ -71,7 +73,11 @@ pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, sour
     }
 
     steps.begin_phase(search);
-    match complete::search(operations, &mut steps, factor as u64 * TRIES_MAX) {
+    let limits = match source {
+        Source::Test => Limits::OF_TEST,
+        _ => Limits { tries: factor as u64 * TRIES_MAX, stored_bytes: CONFIGURATION_MEBIBYTES_MAX << 20 },
+    };
+    match complete::search(operations, &mut steps, limits) {
         (Ok(true), _) => Order::Found,
         (Ok(false), Some(dead_end)) => {
             steps.extend_phase(search.divided_by(10));

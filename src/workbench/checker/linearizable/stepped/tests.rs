@@ -158,7 +158,7 @@ fn the_guess_decides_long_queues_with_timeouts_that_the_complete_search_cannot()
         let mut steps = Steps::new(&mut queue);
         steps.begin_phase(Budget { states: STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 });
         let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
-        without += u32::from(complete::search(&operations, &mut steps, TRIES_MAX).0.is_ok());
+        without += u32::from(complete::search(&operations, &mut steps, Limits::OF_TEST).0.is_ok());
     }
     assert!(with_guess >= 15 && with_guess > 2 * without, "{with_guess} and {without}");
 }
@@ -231,5 +231,6 @@ fn the_configurations_of_a_recording_have_a_limit() {
     let late = Operation { index: 0, interval, is_indeterminate: true };
     let operations: Vec<_> =
         history.iter().map(|&(_, operation)| operation).chain(vec![late; 1_000]).collect();
-    assert_eq!(complete::search(&operations, &mut steps, u64::MAX).0, Err(Exhausted::Memory));
+    let limits = Limits { tries: u64::MAX, stored_bytes: CONFIGURATION_MEBIBYTES_MAX << 20 };
+    assert_eq!(complete::search(&operations, &mut steps, limits).0, Err(Exhausted::Memory));
 }
