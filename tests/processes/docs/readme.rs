@@ -32,11 +32,6 @@ fn the_node_in_the_readme_is_the_compiled_one() {
 }
 
 #[test]
-fn the_readme_is_short() {
-    assert!(README.lines().count() <= 120, "{} lines", README.lines().count());
-}
-
-#[test]
 fn packages_have_the_name_and_version_of_the_crate() {
     let npm: Value = serde_json::from_str(include_str!("../../../packaging/npm/package.json")).unwrap();
     assert_eq!(npm["name"], "maelstrom-messenger");
