@@ -30,7 +30,7 @@ impl TypedHandler for ThreeWays {
 
     fn on_request(&mut self, body: Message, request: &Request, cx: &mut Context<Self>) -> Result {
         match body {
-            // Straight code that waits. The node handles other messages meanwhile. Its result is the response.
+            // Sequential code that waits. The node handles other messages meanwhile. Its result is the response.
             Message::Ask => cx.wait(request, async |node| {
                 let policy = Policy::repeat(3, Duration::from_millis(500));
                 let ReadOk { value } = node.call_with("n2", &Message::Read).policy(policy).await?.parse()?;

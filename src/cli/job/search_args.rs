@@ -38,7 +38,7 @@ pub(in crate::cli) struct ExploreArgs {
     #[arg(long, conflicts_with_all = options_in_plan(),
         conflicts_with_all = ["plan", "task", "seeds", "first_seed", "shard", "check_determinism", "time_scale"])]
     pub(super) last: bool,
-    /// Multiply the times that seeds draw by this factor, for nodes with slow timers [default: measured]
+    /// Multiply the random times of each seed by this factor, for nodes with slow timers [default: measured]
     #[arg(long, value_name = "FACTOR", conflicts_with_all = ["plan", "real_time"],
         value_parser = whole_number(1..=TimeScale::MAX))]
     pub(in crate::cli) time_scale: Option<u32>,
@@ -98,8 +98,8 @@ const EXAMPLES: &str = "Examples:
   Run the third of sixteen parts of a night's search, for `messenger merge`:
     messenger explore -w lin-kv --bin ./my-node --for 8h --keep-going --shard 3/16 --summary 3.json
 
-The options of `messenger test` work here, too. Each seed draws the settings that no option sets: nodes, clients, rate, \
-time limit, latency, the pause after init_ok, and the kinds and lengths of faults.
+The options of `messenger test` work here, too. Each seed makes random choices for the settings that no option sets: \
+nodes, clients, rate, time limit, latency, the pause after init_ok, and the kinds and lengths of faults.
 
 Without --nemesis and --fault, the faults are those of the network, pauses, stalled threads, and kills if the program of \
 --bin writes to its data folder. With --availability, they are only those of the network. A task adds short stalls.

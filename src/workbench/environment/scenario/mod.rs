@@ -1,6 +1,6 @@
 //! Combinations of faults, each of which aims at one kind of bug.
 //!
-//! Independent draws seldom give such a combination, and further faults would hide its effect.
+//! Independent random choices seldom give such a combination, and further faults would hide its effect.
 
 pub(crate) mod table;
 

@@ -100,7 +100,7 @@ impl Generator for Registers {
             None => cx.rng.bool(),
         };
 
-        // A read also draws these numbers: the history of a seed depends on the number of draws.
+        // A read also picks these numbers: the history of a seed depends on the number of random choices.
         let mut from = cx.rng.i64(0..VALUES);
         let to = cx.rng.i64(0..VALUES);
         let expects_known = cx.rng.bool() || !self.has_swapped;
