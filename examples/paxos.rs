@@ -122,7 +122,7 @@ async fn generate(node: &Handle<Paxos>, token: Token) -> Result<Answer, RpcError
     }
 }
 
-/// Returns the value that is chosen for a number. It is `own` if no other value can have been chosen.
+/// Returns the value that is chosen for a number. It is `own` if no other value could have been chosen.
 async fn decide(node: &Handle<Paxos>, number: u64, own: Token) -> Token {
     let mut round = 0;
     loop {

@@ -490,7 +490,7 @@ fn a_history_of_a_queue_proves_a_loss_only_by_an_empty_queue() {
         (&["fail dequeue nil :error :empty"][..], Verdict::Invalid, "lost-element"),
         (&["ok dequeue :empty"], Verdict::Invalid, "lost-element"),
         (&[r#"fail dequeue nil :error "pool exhausted""#], Verdict::Unknown, "can still be in the queue"),
-        (&["info drain nil", "ok drain []"], Verdict::Unknown, "an indeterminate drain can have taken"),
+        (&["info drain nil", "ok drain []"], Verdict::Unknown, "an indeterminate drain may have taken"),
         (&["info dequeue nil", empty], Verdict::Invalid, "at least 1 of these 2 are lost"),
         (&["info dequeue nil", "info dequeue nil", empty], Verdict::Valid, "never observed: 2 acknowledged"),
         (&["ok dequeue 1", empty, "info dequeue nil"], Verdict::Invalid, "lost-element: 2"),

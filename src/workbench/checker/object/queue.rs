@@ -29,7 +29,7 @@ pub struct Dequeue {
     pub is_empty: bool,
     /// The time from the request to the response.
     pub interval: Interval,
-    /// The result. An indeterminate dequeue can have taken an element.
+    /// The result. An indeterminate dequeue may have taken an element.
     pub completion: Completion,
 }
 
@@ -41,7 +41,7 @@ pub fn check_queue(enqueues: &[Enqueue], dequeues: &[Dequeue]) -> ObjectResults 
     check_queue_with_drains(enqueues, dequeues, None)
 }
 
-/// Like [`check_queue`]. `first_drain` is the first invocation of an indeterminate drain, which can have taken all elements.
+/// Like [`check_queue`]. `first_drain` is the first invocation of an indeterminate drain, which may have taken all elements.
 pub(crate) fn check_queue_with_drains(
     enqueues: &[Enqueue],
     dequeues: &[Dequeue],
@@ -77,7 +77,7 @@ pub(crate) fn check_queue_with_drains(
         } else if first_drain.is_some_and(|invoked| invoked <= empty.interval.completed) {
             let elements = counted(missing.len(), "acknowledged element");
             unknown_reason =
-                Some(format!("no dequeue returned {elements}, which an indeterminate drain can have taken"));
+                Some(format!("no dequeue returned {elements}, which an indeterminate drain may have taken"));
         } else {
             note = describe_missing(missing.len(), indeterminate);
             wrong.extend(missing.into_iter().map(|(index, enqueue)| lost(index, enqueue, empty)));
@@ -109,7 +109,7 @@ fn is_disproved(empty: &Dequeue, dequeues: &[Dequeue], elements: &BTreeMap<&str,
     })
 }
 
-/// Number of indeterminate dequeues that can have taken an element until this time.
+/// Number of indeterminate dequeues that may have taken an element until this time.
 fn indeterminate_until(dequeues: &[Dequeue], until: Instant) -> usize {
     let indeterminate = dequeues.iter().filter(|dequeue| dequeue.completion == Completion::Info);
     indeterminate.filter(|dequeue| dequeue.interval.invoked <= until).count()
@@ -124,10 +124,10 @@ fn describe_missing(missing: usize, indeterminate: usize) -> Option<String> {
     let elements = counted(missing, "acknowledged element");
     let dequeues = counted(indeterminate, "indeterminate dequeue");
     Some(if missing <= indeterminate {
-        format!("never observed: {elements}, which {dequeues} can have taken")
+        format!("never observed: {elements}, which {dequeues} may have taken")
     } else {
         format!(
-            "at least {} of these {missing} are lost: {dequeues} can have taken the others",
+            "at least {} of these {missing} are lost: {dequeues} may have taken the others",
             missing - indeterminate
         )
     })

@@ -83,6 +83,6 @@ fn refused_too_early(
     );
     Some(
         Why::new(sentence, &[call.request, call.response?], &[write, read])
-            .with_remedy("respond with error 0 or 13 if the write can have taken effect"),
+            .with_remedy("respond with error 0 or 13 if the write may have taken effect"),
     )
 }

@@ -44,7 +44,7 @@ pub(crate) fn draw(
 
     let pending = pending_writes(anomaly, others);
     let pending_note =
-        if pending.is_empty() { "" } else { " A bar without a number can have taken effect, too." };
+        if pending.is_empty() { "" } else { " A bar without a number may have taken effect, too." };
     let operations = shown.iter().chain(pending).chain([&anomaly.operation]);
     let bars = operations.map(|operation| Bar::new(operation, locate(operation))).collect();
     Picture {
