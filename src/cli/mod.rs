@@ -59,7 +59,7 @@ const EXAMPLES: &str = "Examples:
   messenger test -w echo --bin ./node.py --time-limit 5
   messenger explore -w broadcast --planted
 
-Without a subcommand, messenger is a node itself: `messenger node --help` has its options.";
+Without a subcommand, messenger is a node itself: `messenger node --help` lists its options.";
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]

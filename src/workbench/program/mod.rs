@@ -1,7 +1,7 @@
 //! A workload that is a program of the user. It generates requests, and judges one response in one state.
 //!
-//! `docs/own-workload.md` has the protocol. A mistake of the program is never a verdict about the nodes: the program stores
-//! its first one, which ends all its tests, and [`check`] returns it.
+//! `docs/own-workload.md` describes the protocol. A mistake of the program is never a verdict about the nodes: the program
+//! stores its first one, which ends all its tests, and [`check`] returns it.
 
 mod checker;
 mod group;
