@@ -3,30 +3,10 @@
 use std::borrow::{Borrow, BorrowMut};
 
 use messenger::{Context, Handler, Request, RpcError, TypedHandler};
-use serde::Deserialize;
 
+use crate::behaviour::Behaviour;
 use crate::state::State;
 use crate::store::{Store, Untagged};
-
-/// What a node does with its requests. `H` is the handler that contains it.
-pub trait Behaviour: Sized + 'static {
-    /// The type of the requests.
-    type Body<'a>: Deserialize<'a>;
-
-    /// Runs after `init`.
-    fn start<H>(&self, _: &mut Context<'_, H>) {}
-
-    /// Handles a request.
-    ///
-    /// # Errors
-    /// The error is sent as the response.
-    fn handle<H: BorrowMut<Self> + 'static>(
-        &mut self,
-        body: Self::Body<'_>,
-        request: &Request<'_>,
-        cx: &mut Context<'_, H>,
-    ) -> Result<(), RpcError>;
-}
 
 macro_rules! parsing_handlers {
     ($($behaviour:ty)*) => {$(

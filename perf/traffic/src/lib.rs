@@ -1,5 +1,6 @@
 //! Messages of many kinds and handlers for them, for benches, instruction counts and flamegraphs.
 
+pub mod behaviour;
 mod forms;
 pub mod handlers;
 pub mod input;

@@ -7,7 +7,7 @@ use std::hint::black_box;
 use messenger::kv::{Kv, Lin};
 use messenger::{Answer, Config, Context, Duration, Policy, RpcError};
 
-use crate::handlers::Behaviour;
+use crate::behaviour::Behaviour;
 use crate::messages::{Offsets, Request, Response, Unseeded};
 
 /// Long enough for a node under valgrind.

@@ -8,7 +8,7 @@ use messenger::node::TimerId;
 use messenger::{Context, RpcError};
 use serde::{Deserialize, Serialize};
 
-use crate::handlers::Behaviour;
+use crate::behaviour::Behaviour;
 use crate::messages::Entry;
 use crate::state::TIMEOUT;
 
