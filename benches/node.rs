@@ -1,18 +1,18 @@
-//! A node's turns and their parts, without pipes, compared with the standard library and `serde_json`.
+//! Parts of a node's turn, each compared with an alternative: cutting lines, reading an enum, and writing messages.
 //!
 //! `cargo bench --bench node`. `perf/traffic/run` compares whole nodes.
 
 mod settings;
 
 use std::hint::black_box;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 
-use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use messenger::messages::echo;
 use messenger::node::{Config, Node};
-use messenger::nodes::course::Messenger;
 use messenger::wire::lines::{LineBuffer, NextLine};
-use messenger::{Context, Handler, Instant, Request, RpcError};
-use serde::Serialize;
+use messenger::{Context, Handler, HandlerFn, Instant, Request, RpcError, handler_fn};
+use serde::{Deserialize, Serialize};
 
 const INIT: &str =
     r#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
@@ -69,96 +69,42 @@ fn cut_lines(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// `count` echo requests of about `size` bytes, one a line. Mixed ones are as those of `perf/flood mixed`: from ten
-/// clients, a quarter with shuffled keys, one in eight with an escape.
-fn echoes(size: usize, count: usize, is_mixed: bool) -> String {
-    let mut rng = fastrand::Rng::with_seed(7);
-    let mut object = |mut members: Vec<String>| {
-        if is_mixed && rng.u8(..4) == 0 {
-            rng.shuffle(&mut members);
-        }
-        format!("{{{}}}", members.join(","))
-    };
-    let lines = (0..count).map(|n| {
-        let (client, escape) =
-            if is_mixed { (n * 7 % 10, if n % 8 == 0 { "\\n" } else { "" }) } else { (4, "") };
-        let echo = format!("\"echo\":\"{escape}{}\"", "x".repeat(size - 76 - escape.len()));
-        let body = object(vec![echo, "\"type\":\"echo\"".into(), format!("\"msg_id\":{n}")]);
-        let (src, body) = (format!("\"src\":\"c{client}\""), format!("\"body\":{body}"));
-        object(vec![format!("\"id\":{n}"), src, "\"dest\":\"n0\"".into(), body]) + "\n"
-    });
-    lines.collect()
+fn plain_enum() -> HandlerFn {
+    handler_fn(|request, cx| {
+        let echo::Request::Echo { echo } = request.parse()?;
+        cx.reply_with(request, &echo::Reply::EchoOk { echo })
+    })
 }
 
-fn answer_a_read(criterion: &mut Criterion) {
-    let mut group = criterion.benchmark_group("answer a read of echoes");
-    for size in [100, 256, 4096] {
-        let count = 48 * 1024 / size;
-        group.throughput(Throughput::Elements(count as u64));
-        for (name, is_mixed) in [("uniform", false), ("mixed", true)] {
-            let text = echoes(size, count, is_mixed);
-            for (reader, has_templates) in [("templates", true), ("simd-json", false)] {
-                let mut node = initialized(Messenger::default());
-                if !has_templates {
-                    node.disable_templates();
-                }
-                group.bench_function(BenchmarkId::new(format!("{name}, {reader}"), size), |bencher| {
-                    bencher.iter(|| node.handle_bytes(Instant::START, black_box(text.as_bytes())).len());
-                });
-            }
-        }
+/// An internally tagged enum, which serde reads into a buffer first.
+fn tagged_enum() -> HandlerFn {
+    #[derive(Deserialize)]
+    #[serde(tag = "type", rename_all = "snake_case")]
+    enum Request<'a> {
+        Echo { echo: &'a str },
     }
-    group.finish();
+    #[derive(Serialize)]
+    #[serde(tag = "type", rename_all = "snake_case")]
+    enum Reply<'a> {
+        EchoOk { echo: &'a str },
+    }
+    handler_fn(|request, cx| {
+        let Request::Echo { echo } = request.parse()?;
+        cx.reply_with(request, &Reply::EchoOk { echo })
+    })
 }
 
-fn answer_an_echo(criterion: &mut Criterion) {
-    let mut group = criterion.benchmark_group("answer an echo");
-    for size in [100, 256, 4096, 65536] {
-        let line = echo(size) + "\n";
-        group.throughput(Throughput::Bytes(size as u64));
-
-        let mut node = initialized(Messenger::default());
-        group.bench_function(BenchmarkId::new("node", size), |bencher| {
+/// The cost of `#[serde(tag = "type")]`.
+fn enums(criterion: &mut Criterion) {
+    let mut group = criterion.benchmark_group("read and write an enum");
+    let line = echo(100) + "\n";
+    for (name, handler) in [("plain", plain_enum()), ("tagged", tagged_enum())] {
+        let mut node = initialized(handler);
+        group.bench_function(name, |bencher| {
             bencher.iter(|| node.handle_bytes(Instant::START, black_box(line.as_bytes())).len());
         });
+        assert_eq!(node.counters().errors, 0);
     }
-    group.finish();
-}
-
-/// Two turns: a request leads to a call, and the call's response to the request's response.
-fn proxy(criterion: &mut Criterion) {
-    const PROXIES: u64 = 1000;
-    let mut group = criterion.benchmark_group("proxy");
-    group.throughput(Throughput::Elements(PROXIES));
-    let mut node = initialized(Messenger::default());
-    // The node's next `msg_id`, after init_ok.
-    let mut msg_id = 1;
-    let mut lines = move || {
-        let mut lines = Vec::new();
-        for n in 0..PROXIES {
-            writeln!(
-                lines,
-                r#"{{"src":"c1","dest":"n0","body":{{"target":"n1","inner":{{"type":"read","key":"x"}},"type":"proxy","msg_id":{n}}}}}
-{{"src":"n1","dest":"n0","body":{{"type":"read_ok","value":7,"in_reply_to":{msg_id}}}}}"#
-            )
-            .expect("a Vec can be written");
-            msg_id += 2;
-        }
-        String::from_utf8(lines).expect("it is ASCII")
-    };
-    group.bench_function("node, 1,000 times", |bencher| {
-        bencher.iter_batched_ref(
-            &mut lines,
-            |lines| {
-                for line in lines.split_inclusive('\n') {
-                    black_box(node.handle_bytes(Instant::START, line.as_bytes()));
-                }
-                assert_eq!(node.pending_calls(), 0, "every call got its response");
-            },
-            // The batches must run in the order in which they are made: msg_id counts up.
-            BatchSize::PerIteration,
-        );
-    });
     group.finish();
 }
 
@@ -225,5 +171,5 @@ fn encode(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(name = benches; config = settings::criterion(); targets = answer_a_read, cut_lines, answer_an_echo, proxy, encode);
+criterion_group!(name = benches; config = settings::criterion(); targets = cut_lines, enums, encode);
 criterion_main!(benches);

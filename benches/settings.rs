@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use criterion::Criterion;
 
-/// Criterion's defaults take over eight seconds for each of about 250 benchmarks.
+/// Criterion's defaults take over eight seconds for each of over 200 benchmarks.
 pub fn criterion() -> Criterion {
     Criterion::default()
         .warm_up_time(Duration::from_millis(200))
