@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import IO
@@ -17,10 +18,14 @@ RESPONSE_SECONDS = 600
 SLICE_SECONDS = 0.002
 
 
-def build_examples(names: list[str], flags: list[str], env: dict[str, str] | None = None) -> None:
-    """Build with the release profile of the starter."""
-    cargo = ["cargo", "build", "--quiet", "--locked", "--profile", "starter", "--package", "traffic"]
-    subprocess.run([*cargo, *(f"--example={name}" for name in names), *flags], env=env, check=True)
+def build_examples(names: list[str], flags: Sequence[str] = (), env: dict[str, str] | None = None) -> None:
+    """Build with the release profile of the starter, and without the workbench.
+
+    The packages and features are always the same, so all scripts share one build of the library.
+    """
+    cargo = "cargo build --quiet --locked --profile starter --package traffic --package example-nodes".split()
+    features = ["--no-default-features", "--features", "traffic/recorded-peer"]
+    subprocess.run([*cargo, *features, *(f"--example={name}" for name in names), *flags], env=env, check=True)
 
 
 def copy_lines(pipe: IO[bytes], count: int, output: IO[bytes]) -> None:
