@@ -379,7 +379,8 @@ impl Flood {
             self.count_held_step(world, messages);
             return next;
         }
-        if is_held && !is_resting && world.settings().latency.keeps_order() {
+        let keeps_order = has_local_latency || world.settings().latency.spread == Distribution::Constant;
+        if is_held && !is_resting && keeps_order {
             // Timers go on while messages from before the hold are in transit.
             self.exchange.piled_up += messages as usize;
         }

@@ -62,11 +62,6 @@ impl Latency {
         Self { mean, spread: Distribution::Constant }
     }
 
-    /// Whether the messages of a link arrive in the order in which they were sent.
-    pub(crate) const fn keeps_order(self) -> bool {
-        matches!(self.spread, Distribution::Constant | Distribution::Local)
-    }
-
     /// Describes the latency for a seed that has drawn it. Returns `None` if it is no longer than the local one.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn describe_drawn(self) -> Option<String> {
@@ -219,8 +214,8 @@ pub struct Network {
     due: Vec<Instant>,
     /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
-    /// Whether new messages take a microsecond in place of their latency. They still wait for those that they
-    /// [must follow](Latency::keeps_order).
+    /// Whether new messages take a microsecond in place of their latency. Unless the latency reorders messages, they
+    /// still wait for earlier ones.
     pub(crate) skips_latency: bool,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,

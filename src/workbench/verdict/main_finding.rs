@@ -27,7 +27,7 @@ const AGREE: &str = "if replicas keep a log, `agree!` compares them: `messenger 
 const SHARED_STDOUT: &str = "two messages are on one line: write each with its line break in one call, and hold a lock if threads share stdout";
 
 fn usual_causes(finding: &str) -> String {
-    format!("`messenger help {finding}` lists the usual causes")
+    format!("`messenger help {finding}` has the usual causes")
 }
 
 /// Returns the next step after the finding of a file, which has no events and no flags of a test.

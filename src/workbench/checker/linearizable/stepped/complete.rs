@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use smallvec::SmallVec;
 
-use super::TRIES_MAX;
 use super::steps::{Operation, State, Steps};
 use crate::workbench::checker::Interval;
 use crate::workbench::checker::linearizable::search::{Model, Search};
@@ -31,8 +30,10 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// The few steps of a test also bound its memory.
-    pub(super) const OF_TEST: Self = Self { tries: TRIES_MAX, stored_bytes: usize::MAX };
+    /// For a search with few steps, which also bound its memory.
+    pub(super) const fn of_tries(tries: u64) -> Self {
+        Self { tries, stored_bytes: usize::MAX }
+    }
 }
 
 /// What a search has used up.

@@ -74,7 +74,7 @@ pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, sour
 
     steps.begin_phase(search);
     let limits = match source {
-        Source::Test => Limits::OF_TEST,
+        Source::Test => Limits::of_tries(TRIES_MAX),
         _ => Limits { tries: factor as u64 * TRIES_MAX, stored_bytes: CONFIGURATION_MEBIBYTES_MAX << 20 },
     };
     match complete::search(operations, &mut steps, limits) {

@@ -98,7 +98,7 @@ fn needless_reads(order: &[Link], relevant: &[Operation], steps: &mut Steps<'_>)
         searches += 1;
         let rest: Vec<_> =
             relevant.iter().copied().filter(|other| !needless.contains(&other.index)).collect();
-        if search(&rest, steps, Limits::OF_TEST).0 == Ok(true) {
+        if search(&rest, steps, Limits::of_tries(TRIES_MAX)).0 == Ok(true) {
             for read in part {
                 needless.remove(read);
             }
@@ -134,8 +134,8 @@ fn start_of_list(
         let all: Vec<_> = operations.iter().chain(unlisted).copied().collect();
         listed.iter().filter(|link| link.before != link.after).count() >= CHANGES_MIN
             && !earlier.iter().any(|link| overlaps(link.operation))
-            && search(&operations, steps, Limits::OF_TEST).0 != Ok(true)
-            && search(&all, steps, Limits::OF_TEST).0 != Ok(true)
+            && search(&operations, steps, Limits::of_tries(TRIES_MAX)).0 != Ok(true)
+            && search(&all, steps, Limits::of_tries(TRIES_MAX)).0 != Ok(true)
     };
     (earliest..links.len()).rev().find(|&start| is_proof(start)).unwrap_or(earliest)
 }

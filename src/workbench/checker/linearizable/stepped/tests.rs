@@ -158,7 +158,8 @@ fn the_guess_decides_long_queues_with_timeouts_that_the_complete_search_cannot()
         let mut steps = Steps::new(&mut queue);
         steps.begin_phase(Budget { states: STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 });
         let operations: Vec<_> = history.iter().map(|&(_, operation)| operation).collect();
-        without += u32::from(complete::search(&operations, &mut steps, Limits::OF_TEST).0.is_ok());
+        without +=
+            u32::from(complete::search(&operations, &mut steps, Limits::of_tries(TRIES_MAX)).0.is_ok());
     }
     assert!(with_guess >= 15 && with_guess > 2 * without, "{with_guess} and {without}");
 }
