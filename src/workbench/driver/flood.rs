@@ -379,8 +379,7 @@ impl Flood {
             self.count_held_step(world, messages);
             return next;
         }
-        let keeps_order = has_local_latency || world.settings().latency.spread == Distribution::Constant;
-        if is_held && !is_resting && keeps_order {
+        if is_held && !is_resting && world.settings().latency.spread.keeps_order() {
             // Timers go on while messages from before the hold are in transit.
             self.exchange.piled_up += messages as usize;
         }

@@ -39,6 +39,11 @@ pub enum Distribution {
 }
 
 impl Distribution {
+    /// Whether the messages of a link arrive in the order in which they were sent.
+    pub(crate) const fn keeps_order(self) -> bool {
+        matches!(self, Self::Constant | Self::Local)
+    }
+
     /// The distribution's name on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
@@ -214,8 +219,7 @@ pub struct Network {
     due: Vec<Instant>,
     /// When the last message of all links would arrive without faults.
     pub(crate) last_due: Instant,
-    /// Whether new messages take a microsecond in place of their latency. Unless the latency reorders messages, they
-    /// still wait for earlier ones.
+    /// Whether new messages take a microsecond in place of their latency. They still wait for earlier messages.
     pub(crate) skips_latency: bool,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,
@@ -258,12 +262,7 @@ impl Network {
         let mut latency = self.latency.quantile(decisions.uniform(Decision::Latency));
         if let Some(now) = now {
             if self.skips_latency {
-                let earlier = match self.latency.spread {
-                    Distribution::Local => self.due[link],
-                    Distribution::Constant => self.last_due,
-                    Distribution::Uniform | Distribution::Exponential => now,
-                };
-                latency = latency.min(earlier - now).max(Duration::from_micros(1));
+                latency = self.wait_for_earlier(now, link, latency).max(Duration::from_micros(1));
             }
             if let Some(due) = self.due.get_mut(link) {
                 *due = (now + latency).max(*due);
@@ -281,6 +280,20 @@ impl Network {
             _ => {}
         }
         Delivery { copies, fate: decisions }
+    }
+
+    /// Returns how long a message that skips its `latency` waits for earlier messages.
+    fn wait_for_earlier(&self, now: Instant, link: usize, latency: Duration) -> Duration {
+        // Only the local latency has the times of each link.
+        let wait = self.due.get(link).copied().unwrap_or(self.last_due) - now;
+        if self.latency.spread.keeps_order() {
+            return wait.min(latency);
+        }
+
+        // The last earlier message can take ten means. Until then, new ones arrive together at ten times in each mean. So a
+        // flood shows as a storm, and a node that retries without a pause sends little.
+        let period = (self.latency.mean.as_micros() / 10).max(1);
+        wait.min(Duration::from_micros(period - now.as_micros() % period))
     }
 
     /// Returns the latency of a packet that is no message, or `None` if it is dropped. It changes no later decision.

@@ -36,6 +36,29 @@ for line in sys.stdin:
     if 'msg_id' in body: send(message['src'], type=body['type'] + '_ok', in_reply_to=body['msg_id'], **fields)
 ";
 
+/// A broadcast that sends its values, and then asks each peer without a pause until they have arrived.
+const POLL: &str = "
+import json, sys
+values, arrived, count = set(), set(), 0
+def send(dest, **body): print(json.dumps(dict(src=me, dest=dest, body=body)), flush=True)
+for line in sys.stdin:
+    message = json.loads(line)
+    me, src, body = message['dest'], message['src'], message['body']
+    kind = body['type']
+    if kind == 'init': peers = [peer for peer in body['node_ids'] if peer != me]
+    elif kind == 'broadcast': values.add(body['message'])
+    elif kind == 'data': values.update(body['values']); arrived.add(body['id'])
+    elif kind == 'has': send(src, type='yes' if body['id'] in arrived else 'no', id=body['id'])
+    elif kind == 'no': send(src, type='has', id=body['id'])
+    if kind in ('broadcast', 'read'):
+        count += 1
+        for peer in peers:
+            send(peer, type='data', id=f'{me}-{count}', values=sorted(values))
+            send(peer, type='has', id=f'{me}-{count}')
+    fields = dict(messages=sorted(values)) if kind == 'read' else {}
+    if 'msg_id' in body: send(src, type=kind + '_ok', in_reply_to=body['msg_id'], **fields)
+";
+
 const SHORT: &str = "-w broadcast --node-count 3 --time-limit 1 --rate 6 --sim --bin ./ring.py";
 
 fn prepare() -> Option<PathBuf> {
@@ -64,6 +87,16 @@ fn a_growing_flood_with_a_random_latency_is_named_early() {
         assert!(output.contains(ENDLESS), "{output}");
         let sent = &results(&root.join("store/latest"))["messages"]["servers"]["sent"];
         assert!(sent.as_u64().unwrap() < 150_000, "{sent}");
+    }
+}
+
+#[test]
+fn polls_for_a_message_in_transit_are_valid() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("poll.py"), POLL) else { return };
+    let test = "test -w broadcast --node-count 9 --time-limit 1 --rate 10 --seed 1 --latency 100 --sim --bin ./poll.py";
+    for distribution in ["uniform", "exponential"] {
+        stdout(root, &format!("{test} --latency-dist {distribution}"), "", 0);
     }
 }
 
