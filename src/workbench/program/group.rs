@@ -134,9 +134,9 @@ impl<'a> Group<'a> {
         );
         let advice = match (source, limit) {
             (Source::Test, _) => ": use more keys, or a smaller state",
-            (Source::Recording, Limit::Memory) => ": let the model keep a smaller state",
-            (Source::Recording, _) => "",
-            (Source::InvalidRecording, _) => " (the limit is lower after a wrong key)",
+            (_, Limit::Memory) => ": let the model keep a smaller state",
+            (Source::InvalidRecording, Limit::Results(_)) => " (the limit is lower after a wrong key)",
+            _ => "",
         };
         let limit = match limit {
             Limit::Memory => format!("of {RESULT_MEBIBYTES_MAX} MiB of states"),

@@ -30,7 +30,7 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// For a search with few steps, which also bound its memory.
+    /// For a search whose memory is bounded only by its steps.
     pub(super) const fn of_tries(tries: u64) -> Self {
         Self { tries, stored_bytes: usize::MAX }
     }
