@@ -140,7 +140,7 @@ impl<H> Context<'_, H> {
         Some((deadline, due))
     }
 
-    /// Handles the timeout of an attempt at `due`. Starts the next attempt, or ends the call and returns its callback and
+    /// Handles the timeout of an attempt at `due`. Starts the next attempt, or ends the call and returns its recipient and
     /// error.
     pub(in crate::node) fn handle_attempt_timeout(
         &mut self,
@@ -190,7 +190,7 @@ impl<H> Context<'_, H> {
         None
     }
 
-    /// Ends a pending call, and returns its callback.
+    /// Ends a pending call, and returns its recipient.
     #[inline(always)]
     pub(super) fn end_call(&mut self, key: CallKey) -> Option<Recipient> {
         let call = self.continuations.calls.remove(key);
