@@ -76,7 +76,8 @@ fn code(text: &str) -> String {
     let (mut code, mut is_inline) = (String::new(), false);
     for line in text.lines() {
         let unquoted: Vec<_> = line.replace("\\\"", "").split('"').step_by(2).map(str::to_owned).collect();
-        let joined = unquoted.join("");
+        // A visibility is no import.
+        let joined = unquoted.join("").replace("pub(in crate::node)", "pub(crate)");
         let bare = joined.split("//").next().unwrap();
         is_inline = line != "}"
             && (is_inline || !bare.starts_with(' ') && bare.contains("mod ") && bare.ends_with(" {"));
