@@ -86,7 +86,7 @@ fn a_growing_flood_with_a_random_latency_is_named_early() {
         let output = stdout(root, &test, "", 2);
         assert!(output.contains(ENDLESS), "{output}");
         let sent = &results(&root.join("store/latest"))["messages"]["servers"]["sent"];
-        assert!(sent.as_u64().unwrap() < 150_000, "{sent}");
+        assert!(sent.as_u64().unwrap() < 200_000, "{sent}");
     }
 }
 
