@@ -290,7 +290,7 @@ impl Network {
             return wait.min(latency);
         }
 
-        // The last earlier message can take ten means. Until then, new ones arrive together at ten times in each mean. So a
+        // Until the last earlier message arrives, new ones arrive in groups, at intervals of a tenth of the mean latency. So a
         // flood shows as a storm, and a node that retries without a pause sends little.
         let period = (self.latency.mean.as_micros() / 10).max(1);
         wait.min(Duration::from_micros(period - now.as_micros() % period))
