@@ -66,7 +66,7 @@ impl Descriptor {
     }
 
     /// Whether this is a file, whose reads and writes never block.
-    fn is_file(&self) -> bool {
+    pub(super) fn is_file(&self) -> bool {
         matches!(self.kind, FileType::RegularFile | FileType::Directory | FileType::BlockDevice)
     }
 

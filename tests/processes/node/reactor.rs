@@ -656,9 +656,18 @@ fn a_full_stdout_can_be_read_after_the_drain_timeout() {
     assert!(node.wait().success());
 }
 
-/// All timeouts expired during the pause.
 #[test]
 fn a_continued_node_handles_replies_before_timeouts() {
+    assert_no_timeout_after_a_pause(|_| {});
+}
+
+#[test]
+fn a_continued_node_handles_the_replies_in_a_closed_stdin_before_timeouts() {
+    assert_no_timeout_after_a_pause(|node| node.stdin = None);
+}
+
+/// Stops a node, responds to its calls, and continues it after all their timeouts have expired.
+fn assert_no_timeout_after_a_pause(after_responses: fn(&mut Node)) {
     // The responses need several reads. Only on Linux does the node enlarge its pipe for them.
     const COUNT: usize = if cfg!(target_os = "linux") { 2_000 } else { 100 };
     loop {
@@ -676,6 +685,7 @@ fn a_continued_node_handles_replies_before_timeouts() {
         for id in 1..=COUNT {
             node.send(&format!(r#"{{"src":"n2","dest":"n1","body":{{"type":"x_ok","in_reply_to":{id}}}}}"#));
         }
+        after_responses(&mut node);
         thread::sleep(Duration::from_millis(1200));
         kill(node.child.id(), "CONT");
         let answered = (0..COUNT).filter(|_| node.line().contains("proxy_ok")).count();
