@@ -86,7 +86,7 @@ impl ProgramFigures {
 
 impl LoadFigures {
     fn new(measurement: &Measurement) -> Self {
-        let Measurement { load, errors, unfinished, late, .. } = *measurement;
+        let Measurement { load, errors, unfinished, late, blocked, .. } = *measurement;
         let rounds = || measurement.rounds.iter();
         let responses = rounds().map(|round| round.responses).sum();
         let throughput = Spread::new(rounds().map(Round::throughput).collect());
@@ -94,11 +94,15 @@ impl LoadFigures {
         let driver_cpu = rounds().map(|round| round.micros_per_response(round.driver_cpu));
 
         let below_rate = load.rate().is_some_and(|rate| throughput.median < 0.9 * rate);
-        let is_busy = 2 * rounds().filter(|round| is_driver_busy(round)).count() >= rounds().len();
+        let mostly =
+            |holds: fn(&Round) -> bool| 2 * rounds().filter(|round| holds(round)).count() >= rounds().len();
+        let is_busy = mostly(is_driver_busy);
         // An open loop spins, so the driver is often busy. Late requests matter once they can change p99.
         let is_too_slow = is_busy && (below_rate || load.rate().is_none());
         let keeps_rate = load.rate().is_some_and(|rate| throughput.median >= 0.99 * rate);
         let is_late = load.rate().is_some() && 100 * late > responses + unfinished;
+        // A node also stops reading if its output is read too slowly. A driver that waits for a slow node sleeps instead.
+        let is_overloaded = mostly(uses_whole_core) && 2 * (late + blocked) > responses;
 
         Self {
             load,
@@ -110,8 +114,8 @@ impl LoadFigures {
             driver_cpu_us_per_message: Spread::new(driver_cpu.collect()),
             latency_us: Percentiles::new(&measurement.latency_nanos),
             below_rate,
-            driver_limited: is_too_slow || is_late,
-            machine_busy: is_late && (keeps_rate || !is_busy),
+            driver_limited: is_too_slow || is_late || is_overloaded,
+            machine_busy: is_late && !is_overloaded && (keeps_rate || !is_busy),
             throttled: measurement.is_throttled,
         }
     }
@@ -119,9 +123,12 @@ impl LoadFigures {
 
 /// Whether the driver used a whole core, or a part of a shared core and more than the node.
 fn is_driver_busy(round: &Round) -> bool {
-    let utilisation = round.driver_cpu.div_duration_f64(round.elapsed);
     let is_slower = round.node_cpu.is_some_and(|node_cpu| round.driver_cpu > node_cpu);
-    utilisation > 0.9 || (is_slower && utilisation > 0.1)
+    uses_whole_core(round) || (is_slower && round.driver_utilisation() > 0.1)
+}
+
+fn uses_whole_core(round: &Round) -> bool {
+    round.driver_utilisation() > 0.9
 }
 
 impl Spread {
@@ -197,6 +204,18 @@ mod tests {
         assert!(is_limited(Load::Open { rate: 1000.0 }, 100, 100, 11));
         assert!(is_limited(Load::Open { rate: 2000.0 }, 100, 1000, 0));
         assert!(!is_limited(Load::Open { rate: 2000.0 }, 1000, 100, 0));
+    }
+
+    #[test]
+    fn a_driver_that_uses_a_whole_core_is_the_limit_if_most_requests_are_late_for_any_reason() {
+        for (driver_millis, late, blocked, is_limit) in
+            [(1000, 0, 501, true), (1000, 300, 201, true), (1000, 0, 500, false), (800, 0, 1000, false)]
+        {
+            let load = Load::Open { rate: 1005.0 };
+            let figures =
+                LoadFigures::new(&Measurement { blocked, ..measurement(load, 100, driver_millis, late) });
+            assert_eq!((figures.driver_limited, figures.machine_busy), (is_limit, false), "{late} {blocked}");
+        }
     }
 
     #[test]

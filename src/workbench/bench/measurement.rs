@@ -23,6 +23,8 @@ pub(super) struct Measurement {
     pub unfinished: u64,
     /// Requests that the driver sent late, although the node had room for them.
     pub late: u64,
+    /// Requests that the driver sent late, because the node had no room for them.
+    pub blocked: u64,
     /// Whether a due request has waited because others competed for one key of a service.
     pub is_throttled: bool,
     /// Lines that the node wrote to stderr.
@@ -50,6 +52,7 @@ impl Measurement {
             errors: 0,
             unfinished: 0,
             late: 0,
+            blocked: 0,
             is_throttled: false,
             stderr_lines: 0,
             rate_without_bursts: None,
@@ -85,6 +88,11 @@ impl Round {
     /// Returns the responses per second.
     pub(super) fn throughput(&self) -> f64 {
         self.responses as f64 / self.elapsed.as_secs_f64()
+    }
+
+    /// Returns the part of one core that the driver has used.
+    pub(super) fn driver_utilisation(&self) -> f64 {
+        self.driver_cpu.div_duration_f64(self.elapsed)
     }
 
     pub(super) fn micros_per_response(&self, time: Duration) -> f64 {

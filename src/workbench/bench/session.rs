@@ -306,6 +306,8 @@ impl<'a> Session<'a> {
 
             if due < late_before && due > self.blocked_at {
                 measurement.late += 1;
+            } else if due < late_before {
+                measurement.blocked += 1;
             }
         }
     }
