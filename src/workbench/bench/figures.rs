@@ -33,7 +33,7 @@ pub(crate) struct LoadFigures {
     pub below_rate: bool,
     /// Whether the node could have better figures with a faster driver.
     pub driver_limited: bool,
-    /// Whether requests were late although the driver reached the rate or was not busy. The usual cause is a lack of idle cores.
+    /// Whether requests were late although the driver was fast enough. The usual cause is a lack of idle cores.
     pub machine_busy: bool,
     /// Whether the driver held requests back, because the pending ones competed for one key of a service.
     pub throttled: bool,
@@ -101,8 +101,8 @@ impl LoadFigures {
         let is_too_slow = is_busy && (below_rate || load.rate().is_none());
         let keeps_rate = load.rate().is_some_and(|rate| throughput.median >= 0.99 * rate);
         let is_late = load.rate().is_some() && 100 * late > responses + unfinished;
-        // A node also stops reading if its output is read too slowly. A driver that waits for a slow node sleeps instead.
-        let is_overloaded = mostly(uses_whole_core) && 2 * (late + blocked) > responses;
+        // A node also stops reading if its output is read too slowly. It then sleeps, unlike a node that is too slow itself.
+        let is_overloaded = mostly(is_driver_saturated) && 2 * (late + blocked) > responses;
 
         Self {
             load,
@@ -125,6 +125,11 @@ impl LoadFigures {
 fn is_driver_busy(round: &Round) -> bool {
     let is_slower = round.node_cpu.is_some_and(|node_cpu| round.driver_cpu > node_cpu);
     uses_whole_core(round) || (is_slower && round.driver_utilisation() > 0.1)
+}
+
+/// Whether the driver used a whole core, and the node less.
+fn is_driver_saturated(round: &Round) -> bool {
+    uses_whole_core(round) && round.node_cpu.is_none_or(|node_cpu| round.driver_cpu > node_cpu)
 }
 
 fn uses_whole_core(round: &Round) -> bool {
@@ -216,6 +221,12 @@ mod tests {
                 LoadFigures::new(&Measurement { blocked, ..measurement(load, 100, driver_millis, late) });
             assert_eq!((figures.driver_limited, figures.machine_busy), (is_limit, false), "{late} {blocked}");
         }
+    }
+
+    #[test]
+    fn the_queue_of_a_node_that_is_busier_than_the_driver_is_its_own() {
+        let measurement = measurement(Load::Open { rate: 1050.0 }, 1000, 950, 0);
+        assert!(!LoadFigures::new(&Measurement { blocked: 1000, ..measurement }).driver_limited);
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(super) struct Measurement {
     pub unfinished: u64,
     /// Requests that the driver sent late, although the node had room for them.
     pub late: u64,
-    /// Requests that the driver sent late, because the node had no room for them.
+    /// Requests that the driver sent late, because the inbox was full or too many were pending.
     pub blocked: u64,
     /// Whether a due request has waited because others competed for one key of a service.
     pub is_throttled: bool,

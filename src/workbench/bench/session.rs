@@ -417,8 +417,10 @@ mod tests {
         r#"s/","msg_id":/_ok","in_reply_to":/"#
     );
 
-    /// Sends bursts of `length` until one ends early, and then a flood. The node runs `script` on each response.
-    fn flood(name: &str, length: u64, script: &str) -> Result<Measurement, Error> {
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    /// Passes a session of [`REQUESTS`] to `run`. The node runs `script` on each response.
+    fn with_session<T>(name: &str, script: &str, run: impl FnOnce(&mut Session<'_>) -> T) -> T {
         let folder = env::temp_dir().join(format!("messenger-burst-{name}-{}", process::id()));
         fs::create_dir_all(&folder).unwrap();
         let args = ["-uE", "-e", ECHO, "-e", script].map(Into::into).into();
@@ -429,33 +431,46 @@ mod tests {
             logs: folder.clone(),
             shows_stderr: false,
         };
-        let minute = Duration::from_secs(60);
         let settings = Settings {
             mix: Mix::Echo,
             rpcs: Mix::Echo.workload().rpcs(),
             echo_size: 100,
             loads: Vec::new(),
-            time_limit: minute,
+            time_limit: MINUTE,
             rounds: 1,
-            timeout: minute,
+            timeout: MINUTE,
         };
 
         let mut log = StderrLog::open(&program, 0, 1000).unwrap();
         let process = Process::new(spawn(&program).unwrap(), &mut log).unwrap();
         let mut session = Session::start(process, &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
-        let mut measurement = Measurement::new(Load::Flood);
-        let mut run = || {
+        let result = run(&mut session);
+        fs::remove_dir_all(folder).unwrap();
+        result
+    }
+
+    /// Sends bursts of `length` until one ends early, and then a flood.
+    fn flood(name: &str, length: u64, script: &str) -> Result<Measurement, Error> {
+        with_session(name, script, |session| {
+            let mut measurement = Measurement::new(Load::Flood);
             let mut burst = Burst::default();
             while session.network.pending().len() == 0 && !session.is_exhausted() {
                 session.run_burst(&mut burst, length, &mut measurement)?;
                 assert!(session.network.pending().len() <= WINDOW_MAX);
             }
-            session.measure(minute, &mut measurement)
-        };
-        let result = run();
-        fs::remove_dir_all(folder).unwrap();
-        result.map(|()| measurement)
+            session.measure(MINUTE, &mut measurement)?;
+            Ok(measurement)
+        })
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn requests_that_wait_for_a_node_that_does_not_read_are_blocked() {
+        let mut measurement = Measurement::new(Load::Open { rate: 1e6 });
+        with_session("blocked", r"/:5\}\}/e sleep 1", |session| session.measure(MINUTE, &mut measurement))
+            .unwrap();
+        assert!(measurement.blocked > 0);
     }
 
     #[test]
