@@ -29,7 +29,7 @@ struct Wait {
 struct WaitingInput {
     /// Bytes since the start of stdin.
     end: u64,
-    /// The length of the pause, at least [`PAUSE`]. Timers wait for at most twice as long, because stdin can be a large file.
+    /// The length of the pause, at least [`PAUSE`]. Timers wait for at most twice as long, because that input can be slow to handle.
     pause: Duration,
     deadline: Instant,
 }
