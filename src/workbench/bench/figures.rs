@@ -101,7 +101,7 @@ impl LoadFigures {
         let is_too_slow = is_busy && (below_rate || load.rate().is_none());
         let keeps_rate = load.rate().is_some_and(|rate| throughput.median >= 0.99 * rate);
         let is_late = load.rate().is_some() && 100 * late > responses + unfinished;
-        // A node also stops reading if its output is read too slowly. It then sleeps, unlike a node that is too slow itself.
+        // A node also stops reading if its output is read too slowly, so a saturated driver causes blocked requests too.
         let is_overloaded = mostly(is_driver_saturated) && 2 * (late + blocked) > responses;
 
         Self {
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_driver_that_uses_a_whole_core_is_the_limit_if_most_requests_are_late_for_any_reason() {
+    fn a_saturated_driver_is_the_limit_if_most_requests_are_late_for_any_reason() {
         for (driver_millis, late, blocked, is_limit) in
             [(1000, 0, 501, true), (1000, 300, 201, true), (1000, 0, 500, false), (800, 0, 1000, false)]
         {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn the_queue_of_a_node_that_is_busier_than_the_driver_is_its_own() {
+    fn blocked_requests_do_not_make_the_driver_the_limit_if_the_node_uses_more_cpu_time() {
         let measurement = measurement(Load::Open { rate: 1050.0 }, 1000, 950, 0);
         assert!(!LoadFigures::new(&Measurement { blocked: 1000, ..measurement }).driver_limited);
     }
