@@ -101,7 +101,7 @@ impl BufferedLog {
                 hook(panic);
             }));
         });
-        BATCH.set(Some(Batch { text: String::with_capacity(PIPE_BUF), count: 0 }));
+        BATCH.set(Some(Batch { text: String::with_capacity(PIPE_BUF) }));
         Self(())
     }
 }
@@ -116,15 +116,13 @@ impl Drop for BufferedLog {
 /// Records that fit into one atomic write.
 struct Batch {
     text: String,
-    count: u64,
 }
 
 impl Batch {
     fn write_to(&mut self, stderr: &Stderr) {
-        if self.count > 0 {
-            stderr.write(&self.text, self.count);
+        if !self.text.is_empty() {
+            stderr.write(&self.text);
             self.text.clear();
-            self.count = 0;
         }
     }
 }
@@ -155,10 +153,9 @@ impl Logger {
                     batch.write_to(&self.stderr);
                 }
                 batch.text.push_str(line);
-                batch.count += 1;
             });
         if !is_in_batch {
-            self.stderr.write(line, 1);
+            self.stderr.write(line);
         }
     }
 }
