@@ -15,7 +15,6 @@ use self::sources::{Language, write};
 use crate::cli::job::project::PROJECT_FILE;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print};
-use crate::workbench::traced;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -201,11 +200,7 @@ const PROJECT_ABOUT: &str = "the program to test, and defaults for flags";
 impl Template {
     fn project_file(&self) -> String {
         let build = self.build.map(|build| format!("build = \"{build}\"\n")).unwrap_or_default();
-        let has_virtual_time = traced::check().is_ok();
-        include_str!("new/messenger.toml.txt")
-            .replace("{bin}", self.program)
-            .replace("{build}", &build)
-            .replace("{sim}", &has_virtual_time.to_string())
+        include_str!("new/messenger.toml.txt").replace("{bin}", self.program).replace("{build}", &build)
     }
 
     fn readme(&self) -> String {

@@ -44,6 +44,8 @@ pub mod history;
 pub mod history_file;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod interrupt;
+#[cfg(unix)]
+pub(crate) mod open_files;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod program;
 pub(crate) mod relay;

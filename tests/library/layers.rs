@@ -31,8 +31,9 @@ const LAYERS: [&str; 20] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 21] = [
+const WORKBENCH: [&str; 22] = [
     "text",
+    "open_files",
     "history",
     "checker",
     "trace",

@@ -52,7 +52,7 @@ const SHORT_TEST_PASSED: &str = "the short test did not fail again: run `test --
 /// The sources of differences between two runs of a program.
 const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED), the \
      path of the data folder, files outside that folder, threads that compute for long without a system call, and \
-     addresses in Docker";
+     memory addresses that a container keeps random";
 
 pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);

@@ -127,7 +127,7 @@ impl<'a> Output<'a> {
 
     /// Returns the command that runs a plan with the nodes of the search.
     pub(super) fn command_for(&self, plan: &Path) -> String {
-        command_for(plan, self.program.is_virtual, self.program, self.line)
+        command_for(plan, self.program, self.line)
     }
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.

@@ -8,7 +8,7 @@ use super::output::{Output, Size};
 use super::print::{print_line, print_text};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::faults::check_driver;
-use crate::cli::job::further_tests::command_for;
+use crate::cli::job::further_tests::gap_of_plan;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};
 use crate::cli::job::search::note_failed_task;
@@ -66,9 +66,9 @@ pub(super) fn run(
     findings: &mut Findings,
 ) -> io::Result<Vec<String>> {
     let args = output.args;
-    let (fitting, skipped): (Saved, Saved) = saved
-        .into_iter()
-        .partition(|(_, plan)| fits(plan, seeds) && check_driver(&plan.settings, runner.driver()).is_ok());
+    let (fitting, skipped): (Saved, Saved) = saved.into_iter().partition(|(_, plan)| {
+        fits(plan, seeds) && check_driver(&plan.settings, runner.driver(), output.line).is_ok()
+    });
 
     findings.gaps.extend(gap(output, &skipped, seeds));
 
@@ -85,8 +85,7 @@ pub(super) fn run(
         if let Some(replay) = &replay {
             plan = replay.shown(&plan);
         } else {
-            let command = || command_for(&file, true, output.program, output.line);
-            findings.gaps.extend(Gap::of_seeds(1, plan.needed_seeds(), command));
+            findings.gaps.extend(gap_of_plan(&file, &plan, output.program, output.line));
         }
         let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);

@@ -46,7 +46,7 @@ pub(crate) struct GradeArgs {
     /// Run the tests in virtual time
     #[arg(long)]
     pub(super) sim: bool,
-    /// Run in real time, although messenger.toml has `sim = true`
+    /// Run in real time, although the key `sim` of messenger.toml selects virtual time
     #[arg(long = "no-sim", conflicts_with = "sim")]
     _no_sim: bool,
     /// Give each node its own address and localhost, and refuse all peers outside the test; needs virtual time

@@ -39,9 +39,13 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
+use crate::workbench::open_files::{self, Room};
 use crate::workbench::report::files::check_own_page;
 use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
+
+/// The pipes of a test's process or of a conversation, with both ends during the start.
+const OPEN_FILES_PER_TASK: u64 = 8;
 
 pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     let own = line.own;
@@ -83,6 +87,9 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         mistake: OnceLock::new(),
     };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
+    if let Some(note) = open_files::take_note() {
+        print_note(&note);
+    }
     for submission in &submissions {
         submission.store.update_list();
     }
@@ -204,6 +211,7 @@ fn grade_in_order<'a>(
                 while check_signal().is_ok() {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(submission) = submissions.get(index / tasks.len()) else { break };
+                    let _room = Room::reserve(OPEN_FILES_PER_TASK);
                     let _ = sender.send((index, grader.grade(submission, &tasks[index % tasks.len()])));
                 }
             });

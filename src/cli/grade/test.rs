@@ -119,7 +119,7 @@ impl Test {
                 word.display()
             )));
         }
-        Job::new(self.flags.chain(&line.flags.only(&["--bin"])), line)?.check()
+        Job::new(self.flags.chain(&line.flags.only(&["--bin"])), line)?.check(line)
     }
 }
 

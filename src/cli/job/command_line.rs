@@ -94,15 +94,16 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
+        let subcommand = self.typed.first().and_then(|word| word.to_str()).unwrap_or_default();
         // The released status for a folder that cannot be created is 254 in `grade`, and 255 elsewhere.
-        let is_grade = self.typed.first().is_some_and(|subcommand| subcommand == "grade");
-        let error_kind = if is_grade { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
+        let error_kind =
+            if subcommand == "grade" { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
         result_files::create(flags, error_kind)?;
         self.warn(project.warnings.iter().cloned())?;
         if project.skips_build {
             self.add_gap(Gap::SkippedBuild);
         }
-        project.prepare(flags)?;
+        project.prepare(subcommand, flags)?;
         // A build such as `make clean all` can have removed the folders.
         result_files::create(flags, error_kind)
     }
@@ -148,6 +149,11 @@ impl<'a> CommandLine<'a> {
             gaps.add(Gap::OwnNode);
         }
         gaps
+    }
+
+    /// Returns a clause that names the key of the project file which has turned virtual time off, or an empty text.
+    pub(in crate::cli) fn cause_of_real_time(&self) -> String {
+        self.project.cause_of_real_time()
     }
 
     /// Parses the words of a subcommand that has a workload.

@@ -4,6 +4,7 @@ use std::io;
 
 use clap::builder::PossibleValue;
 
+use super::command_line::CommandLine;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Kind, Needs};
@@ -69,20 +70,25 @@ pub(in crate::cli) fn kinds(
 }
 
 /// Refuses the settings that a driver cannot apply: isolation, and some faults.
-pub(in crate::cli) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
+pub(in crate::cli) fn check_driver(
+    settings: &Settings,
+    driver: Driver,
+    line: &CommandLine<'_>,
+) -> io::Result<()> {
     match driver {
-        Driver::RealTime if settings.search.separation.has_hosts() => Err(invalid(
-            "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time: add --sim",
-        )),
+        Driver::RealTime if settings.search.separation.has_hosts() => Err(invalid(format!(
+            "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time{}: add --sim",
+            line.cause_of_real_time()
+        ))),
         Driver::Simulated if settings.search.separation.has_hosts() => Err(invalid(
             "--hosts or --isolate, also in a plan, changes sockets, and simulated nodes have none: test a program with \
              --bin",
         )),
-        _ => check_faults(settings, driver),
+        _ => check_faults(settings, driver, line),
     }
 }
 
-fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
+fn check_faults(settings: &Settings, driver: Driver, line: &CommandLine<'_>) -> io::Result<()> {
     let is_armed =
         driver == Driver::RealTime && settings.planned_faults.iter().any(|fault| fault.action.is_armed());
     let fault = match settings.find_fault(|kind| !driver.can_inject(kind)) {
@@ -92,7 +98,8 @@ fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
     };
 
     Err(invalid(if driver == Driver::RealTime {
-        format!("{fault} needs virtual time, because it acts inside the nodes: add --sim")
+        let cause = line.cause_of_real_time();
+        format!("{fault} needs virtual time, because it acts inside the nodes: add --sim{cause}")
     } else {
         format!("{fault} changes system calls, and simulated nodes make none: test a program with --bin")
     }))

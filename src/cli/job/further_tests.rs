@@ -12,6 +12,7 @@ use super::recorded::RecordedTest;
 use super::task;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::workload::is_program;
+use crate::workbench::world::plan::Plan;
 
 /// Returns the gap of a repetition that runs only one of several tests of a task. `flags` are those of that test.
 pub(super) fn gap_of_task(
@@ -28,14 +29,31 @@ pub(super) fn gap_of_task(
     Ok(Gap::of_seeds(1, task::test_count(&task, failure.was_virtual()), || line.command("test", &test)))
 }
 
-/// Returns the command that runs a plan with the nodes of a search.
-pub(in crate::cli) fn command_for(
-    plan: &Path,
-    is_virtual: bool,
+/// Returns the gap of one run of the plan in `file`, if its failure needs more seeds.
+pub(in crate::cli) fn gap_of_plan(
+    file: &Path,
+    plan: &Plan,
     program: &Program<'_>,
     line: &CommandLine<'_>,
-) -> String {
-    let test = Flags::default().with("--plan", plan).with_switch("--sim", is_virtual);
+) -> Option<Gap> {
+    Gap::of_seeds(1, plan.needed_seeds(), || {
+        let test = with_all_seeds(Flags::default().with("--plan", file), plan, program);
+        line.command("test", &test.chain(&flags_of_nodes(program, line)))
+    })
+}
+
+/// Adds the flag with which a plan runs all seeds that it needs on this system.
+pub(super) fn with_all_seeds(flags: Flags, plan: &Plan, program: &Program<'_>) -> Flags {
+    if program.can_be_virtual() {
+        flags.with_switch("--sim", true)
+    } else {
+        flags.with("--test-count", plan.needed_seeds().to_string())
+    }
+}
+
+/// Returns the command that runs a plan with the nodes of a search.
+pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &CommandLine<'_>) -> String {
+    let test = Flags::default().with("--plan", plan).with_switch("--sim", program.is_virtual);
     line.command("test", &test.chain(&flags_of_nodes(program, line)))
 }
 

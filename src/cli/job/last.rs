@@ -102,7 +102,7 @@ impl Failed {
             exercise.changes = task::changes(&exercise.task, &self.flags, line)?;
         }
         recorded::check(None, Some(&self.test), &job.program, line)?;
-        job.check()?;
+        job.check(line)?;
 
         // A job that runs recorded flags reads no plan file, so copy the mark of a data race from the outcome.
         let outcome = &self.test.outcome;
@@ -132,7 +132,7 @@ impl Failed {
             return Ok(None);
         };
         let job = self.job_with(flags, given, line)?;
-        job.check().map(|()| (job.count() > 1).then_some(job))
+        job.check(line).map(|()| (job.count() > 1).then_some(job))
     }
 
     /// Resolves recorded flags. The given ones win.

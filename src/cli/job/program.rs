@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::sync::Mutex;
+use std::sync::{Mutex, Once};
 use std::{env, fs, io};
 
 use memchr::memmem;
@@ -30,6 +30,9 @@ pub(in crate::cli) const INTERPRETERS: [(&str, &[&str]); 5] = [
     ("ruby", &["rb"]),
     ("java", &["java"]),
 ];
+
+const RANDOM_ADDRESSES: &str = "memory addresses are random here, so a seed may not repeat: start the container with \
+     --security-opt seccomp=unconfined";
 
 /// The program of `--bin`, or else this program's own nodes.
 pub(in crate::cli) struct Program<'a> {
@@ -65,7 +68,7 @@ impl<'a> Program<'a> {
     }
 
     /// Checks that there are such nodes, and that this system can run them.
-    pub(in crate::cli) fn check(&self) -> io::Result<()> {
+    pub(in crate::cli) fn check(&self, line: &CommandLine<'_>) -> io::Result<()> {
         if self.bin.is_none() {
             self.own.check(self.workload.name())?;
         }
@@ -74,7 +77,10 @@ impl<'a> Program<'a> {
         }
         match self.driver() {
             Driver::RealTime if self.own.choice == Choice::Planted => {
-                Err(invalid("--planted needs virtual time, but this test is in real time: add --sim"))
+                let cause = line.cause_of_real_time();
+                Err(invalid(format!(
+                    "--planted needs virtual time, but this test is in real time{cause}: add --sim"
+                )))
             }
             Driver::RealTime if self.bin.is_none() && program_name() == "maelstrom" => {
                 Err(invalid("--bin is missing: expected the node to test, such as ./node.py"))
@@ -82,10 +88,19 @@ impl<'a> Program<'a> {
             Driver::Simulated if !self.args.is_empty() => {
                 Err(invalid("with --sim, arguments for the nodes need --bin"))
             }
-            Driver::Traced => traced::check()
-                .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}"))),
+            Driver::Traced => check_tracer(),
             Driver::Simulated | Driver::RealTime => Ok(()),
         }
+    }
+
+    /// Whether this system can run these nodes in virtual time.
+    pub(in crate::cli) fn can_be_virtual(&self) -> bool {
+        self.bin.is_none() || traced::check().is_ok()
+    }
+
+    /// Whether a seed may not repeat, although the test is in virtual time.
+    pub(super) fn has_random_addresses(&self) -> bool {
+        self.driver() == Driver::Traced && traced::has_random_addresses()
     }
 
     /// Returns the nodes for tests with these settings. Call [`check`](Self::check) first.
@@ -170,6 +185,23 @@ impl<'a> Program<'a> {
 
     /// Returns what an outcome records of these nodes.
     pub(in crate::cli) fn record(&self) -> outcome::Subject {
-        outcome::Subject { name: self.name(), is_built_in: self.is_built_in(), is_virtual: self.is_virtual }
+        outcome::Subject {
+            name: self.name(),
+            is_built_in: self.is_built_in(),
+            is_virtual: self.is_virtual,
+            has_random_addresses: self.has_random_addresses(),
+        }
     }
+}
+
+/// Checks that programs can run in virtual time. Prints a note, once, if their seeds may not repeat.
+fn check_tracer() -> io::Result<()> {
+    static NOTE: Once = Once::new();
+
+    traced::check()
+        .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
+    if traced::has_random_addresses() {
+        NOTE.call_once(|| print_note(&RANDOM_ADDRESSES));
+    }
+    Ok(())
 }

@@ -15,6 +15,7 @@ use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::SUBMISSIONS;
 use crate::workbench::report::outcome::{Outcome, Subject};
 use crate::workbench::report::runs::GRADES_PAGE;
+use crate::workbench::verdict::gap::Gap;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 ///
@@ -36,7 +37,8 @@ pub(super) fn check(
         return Ok(());
     };
 
-    let Subject { name: nodes, is_built_in, is_virtual: was_virtual } = &earlier.subject;
+    let Subject { name: nodes, is_built_in, is_virtual: was_virtual, has_random_addresses } =
+        &earlier.subject;
     if is_default && !is_built_in {
         let test = match plan {
             Some(plan) => Flags::default().with("--plan", plan),
@@ -63,7 +65,14 @@ pub(super) fn check(
         print_note(&format_args!("the report of this plan is a test of {nodes}"));
     }
     if *was_virtual && !program.is_virtual {
-        print_note(&"the test of this plan ran in virtual time: add --sim to repeat it exactly");
+        let cause = line.cause_of_real_time();
+        print_note(&format_args!(
+            "the test of this plan ran in virtual time: add --sim to repeat it exactly{cause}"
+        ));
+    }
+    // Fixed addresses do not repeat a failure that had random ones either.
+    if !earlier.outcome.is_passed() && (*has_random_addresses || program.has_random_addresses()) {
+        line.add_gap_of_pass(Gap::RandomAddresses);
     }
     Ok(())
 }
@@ -159,6 +168,7 @@ fn released_subject(program: &str) -> Subject {
         name: name.to_owned(),
         is_built_in: name.starts_with("messenger's ") || name.starts_with("a node for "),
         is_virtual: simulated.is_some(),
+        has_random_addresses: false,
     }
 }
 
@@ -174,7 +184,7 @@ mod tests {
     #[test]
     fn the_subject_of_a_released_report_is_in_its_description() {
         let read = |program| {
-            let Subject { name, is_built_in, is_virtual } = released_subject(program);
+            let Subject { name, is_built_in, is_virtual, .. } = released_subject(program);
             (name, is_built_in, is_virtual)
         };
         let own = "messenger's own node for echo";

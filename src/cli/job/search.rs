@@ -6,10 +6,11 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::{self, check_driver};
 use super::flags::Flags;
-use super::further_tests::{command_for, gap_of_task};
+use super::further_tests::{gap_of_plan, gap_of_task};
 use super::nodes::check_fault_nodes;
 use super::options::Concurrency;
 use super::program::Program;
+use super::project::fallback_note;
 use super::recorded::RecordedTest;
 use super::roles::Role;
 use super::search_args::ExploreArgs;
@@ -184,8 +185,8 @@ impl Search {
         if let Some(gap) = self.gap_of_last(&plan, &program, line)? {
             line.add_gap_of_pass(gap);
         }
-        program.check()?;
-        check_driver(&plan.settings, driver)?;
+        program.check(line)?;
+        check_driver(&plan.settings, driver, line)?;
         // The search needs no journal for simulated nodes: a test runs again for its report.
         plan.settings.journal_size =
             if driver.has_processes() { Settings::default().journal_size } else { 0 };
@@ -211,7 +212,7 @@ impl Search {
         line: &CommandLine<'_>,
     ) -> io::Result<Option<Gap>> {
         let (Some(last), Some(report)) = (&self.last, &self.args.job.plan) else { return Ok(None) };
-        let of_plan = || Gap::of_seeds(1, plan.needed_seeds(), || command_for(report, true, program, line));
+        let of_plan = || gap_of_plan(report, plan, program, line);
         Ok(gap_of_task(last, &last.flags(line)?, program, line)?.or_else(of_plan))
     }
 
@@ -314,8 +315,7 @@ fn is_virtual(
         Err(reason) if args.job.sim || args.check_determinism => {
             Err(invalid(format!("virtual time is not available: {reason}")))
         }
-        Err(reason) => say(&format!("tests run in real time, since virtual time is not available: {reason}"))
-            .map(|()| false),
+        Err(reason) => say(&fallback_note(&reason)).map(|()| false),
     }
 }
 

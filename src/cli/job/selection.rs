@@ -41,7 +41,7 @@ impl<'a> Jobs<'a> {
             if spread != Distribution::Constant && !has_latency {
                 line.note_warning("--latency-dist has no effect without --latency")?;
             }
-            job.check().map(|()| job)
+            job.check(line).map(|()| job)
         };
 
         let tasks = task::select(&args.task)?;
@@ -68,7 +68,7 @@ impl<'a> Jobs<'a> {
         recorded::check(Some(path), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
             let job = Job::new(flags.with("--plan", &file), line)?;
-            job.check().map_err(with_path(&file)).map(|()| (file, job))
+            job.check(line).map_err(with_path(&file)).map(|()| (file, job))
         };
         files.into_iter().map(of_file).collect::<io::Result<_>>().map(Self::Plans)
     }

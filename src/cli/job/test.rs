@@ -6,6 +6,7 @@ use std::path::Path;
 use super::command_line::CommandLine;
 use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
+use super::further_tests::with_all_seeds;
 use super::options::describes_test;
 use super::plans;
 use super::program::Program;
@@ -156,14 +157,14 @@ impl<'a> Job<'a> {
     }
 
     /// Checks that the tests can run with their nodes and their kind of time.
-    pub(in crate::cli) fn check(&self) -> io::Result<()> {
+    pub(in crate::cli) fn check(&self, line: &CommandLine<'_>) -> io::Result<()> {
         let Self { program, plan, source, .. } = self;
         if program.is_virtual && plan.settings.rate.is_none() && !matches!(source, TestSource::Plan { .. }) {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
-        check_driver(&plan.settings, program.driver())?;
+        check_driver(&plan.settings, program.driver(), line)?;
         plan.settings.check().map_err(|error| invalid(error.to_string()))?;
-        program.check()
+        program.check(line)
     }
 
     /// Returns the gaps that each test has, apart from those that only its run shows.
@@ -185,9 +186,15 @@ impl<'a> Job<'a> {
             // The suite of a grade can choose the seeds of a plan.
             TestSeeds::Fixed { has_given_first: true, .. } if self.is_graded => None,
             TestSeeds::Fixed { count, .. } => {
-                Gap::of_seeds(count, self.plan.needed_seeds(), || command_with_all_seeds(&self.flags, line))
+                Gap::of_seeds(count, self.plan.needed_seeds(), || self.command_with_all_seeds(line))
             }
         }
+    }
+
+    /// Returns the command that runs all seeds that the plan needs.
+    fn command_with_all_seeds(&self, line: &CommandLine<'_>) -> String {
+        let flags = self.flags.without(&Role::OneRun.names()).without(&["--seed", "--sim", "--no-sim"]);
+        line.command("test", &with_all_seeds(flags, &self.plan, &self.program))
     }
 
     /// Returns the gaps that the run of a passed test shows.
@@ -282,12 +289,6 @@ fn flags_of_failed_task(
         .filter(|_| given.only(&TASK_FLAGS).is_empty())
         .map(|failed| flags_of_test(&failed.flags, line))
         .transpose()
-}
-
-/// Returns the command that runs all seeds that the plan of these flags needs.
-fn command_with_all_seeds(flags: &Flags, line: &CommandLine<'_>) -> String {
-    let flags = flags.without(&Role::OneRun.names()).without(&["--seed", "--sim", "--no-sim"]);
-    line.command("test", &flags.with_switch("--sim", true))
 }
 
 /// Adds two conditions of Maelstrom to an exercise: spread node starts and a long partition.

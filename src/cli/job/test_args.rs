@@ -33,7 +33,7 @@ pub(in crate::cli) struct TestArgs {
     /// Seed of operations, latencies and faults, and with --sim of the nodes [default: random]
     #[arg(long, value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
     pub(super) seed: Option<u64>,
-    /// Run in real time, although messenger.toml has `sim = true`
+    /// Run in real time, although the key `sim` of messenger.toml selects virtual time
     #[arg(long = "no-sim", conflicts_with = "sim")]
     pub(super) no_sim: bool,
     /// Exercises of gossip-glomers, such as 3c, 3 or 1,3c: runs their tests as `grade` does; other options win

@@ -159,15 +159,21 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise, runner: &Runner<'_>) -> Text {
 /// Returns the end of the last line of an exercise whose other tests real time has left out.
 fn left_out(job: &Job<'_>, exercise: &Exercise, line: &CommandLine<'_>) -> Option<String> {
     let (ran, all) = (job.count(), test_count(&exercise.task, true));
-    let remedy = if !cfg!(target_os = "linux") || selects_seeds(&line.flags) || line.flags.has("--plan") {
-        ""
+    if !exercise.is_of_course || job.program.is_virtual || ran >= all {
+        return None;
+    }
+
+    let cause = line.cause_of_real_time();
+    let remedy = if selects_seeds(&line.flags) || line.flags.has("--plan") || !job.program.can_be_virtual() {
+        String::new()
+    } else if !cause.is_empty() {
+        format!("{cause}; `sim = \"auto\"` or --sim runs them all")
     } else if line.flags.has("--no-sim") {
-        ", --sim in place of --no-sim runs them all"
+        ", --sim in place of --no-sim runs them all".to_owned()
     } else {
-        ", --sim runs them all"
+        ", --sim runs them all".to_owned()
     };
-    let is_short = exercise.is_of_course && !job.program.is_virtual && ran < all;
-    is_short.then(|| format!("; {ran} of {all} tests ran{remedy}"))
+    Some(format!("; {ran} of {all} tests ran{remedy}"))
 }
 
 /// Returns the words after `passed` if the nodes are not the user's.

@@ -179,10 +179,14 @@ impl<E> Cluster<E> {
 
     /// Ends the test if a node has not responded to `init` in time.
     pub(super) fn handle_init_timeout(&mut self, node: usize) {
-        let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
+        let Node { pending_init: Some(init), started, is_slow, may_be_starting, .. } = &mut self.nodes[node]
+        else {
+            return;
+        };
         // The released lines that a node has not read are no sign of a busy machine.
         let (waited, had_grace, is_slow) = (self.now - *started, init.has_grace, *is_slow && !init.has_grace);
-        if is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
+        let gets_more_time = is_slow || (*may_be_starting && !had_grace);
+        if gets_more_time && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
             return;
         }

@@ -109,6 +109,8 @@ pub(crate) struct Node {
     pub(crate) is_paused: bool,
     /// Whether the node lacks CPU time. Such a node has more time for its responses.
     pub(crate) is_slow: bool,
+    /// Whether the node has written nothing, on a system that does not show whether it has read its `init`.
+    pub(crate) may_be_starting: bool,
     /// When the node got its `init`.
     started: Instant,
     /// Whether no node has this number.

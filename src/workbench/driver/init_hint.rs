@@ -12,6 +12,15 @@ pub(super) fn is_late(world: &World, node: usize, elapsed: Duration) -> bool {
     world.awaits_init(node) && elapsed >= AFTER.min(world.settings().init_timeout())
 }
 
+/// What the system shows of a node.
+#[derive(Clone, Copy)]
+pub(super) struct Seen {
+    /// The number of unread bytes in its stdin, if the system counts them.
+    pub(super) unread: Option<u64>,
+    /// Whether the system shows too little to rule out a slow start.
+    pub(super) may_be_starting: bool,
+}
+
 /// Counts what a node wrote to stdout.
 #[derive(Default)]
 pub(super) struct Written {
@@ -33,35 +42,46 @@ impl Written {
         self.whole_lines > 0
     }
 
-    /// Describes what a node did instead of responding to `init`. `unread` is the number of unread bytes in its stdin.
-    pub(super) fn hint(&self, world: &World, node: usize, elapsed: Duration, unread: u64) -> Option<String> {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.whole_lines == 0 && self.bytes_after == 0
+    }
+
+    /// Describes what a node did instead of responding to `init`.
+    pub(super) fn hint(&self, world: &World, node: usize, elapsed: Duration, seen: Seen) -> Option<String> {
         if !is_late(world, node, elapsed) {
             return None;
         }
 
-        let unread = unread + world.waiting(node) as u64;
-        let read = if unread > 0 {
-            format!("it has not read {unread} bytes of its stdin")
-        } else {
-            "it has read its stdin".to_owned()
+        let unread = seen.unread.map(|bytes| bytes + world.waiting(node) as u64);
+        let read = match unread {
+            None => "it".to_owned(),
+            Some(0) => "it has read its stdin and".to_owned(),
+            Some(bytes) => format!("it has not read {bytes} bytes of its stdin and"),
         };
 
         let wrote = match (self.whole_lines, self.bytes_after) {
             (0, 0) if world.waits().starting_servers.contains(&node) => return None,
-            (0, 0) if unread > 0 => "and wrote nothing: does it read a line at a time?".to_owned(),
-            (0, 0) => "and wrote nothing: does it flush its stdout after each message, and does it respond before its \
-                       stdin ends?"
-                .to_owned(),
-            (lines, 0) => format!("and wrote {}, but no init_ok message", counted(lines, "line")),
-            (_, bytes) => {
-                format!(
-                    "and wrote {} without a newline: end each message with a newline, and flush stdout after it",
-                    counted(bytes, "byte")
-                )
-            }
+            (0, 0) => format!("nothing: {}", questions(unread, seen.may_be_starting)),
+            (lines, 0) => format!("{}, but no init_ok message", counted(lines, "line")),
+            (_, bytes) => format!(
+                "{} without a newline: end each message with a newline, and flush stdout after it",
+                counted(bytes, "byte")
+            ),
         };
 
         let seconds = elapsed.as_micros() / 1_000_000;
-        Some(format!("{seconds} s after its start n{node} has not responded to `init`: {read} {wrote}"))
+        Some(format!("{seconds} s after its start n{node} has not responded to `init`: {read} wrote {wrote}"))
     }
+}
+
+/// Returns the possible reasons why a node has written nothing.
+fn questions(unread: Option<u64>, may_be_starting: bool) -> String {
+    let start = if may_be_starting { "is it still starting? If not, " } else { "" };
+    let mistake = match unread {
+        Some(1..) => "does it read a line at a time?",
+        Some(0) | None => {
+            "does it flush its stdout after each message, and does it respond before its stdin ends?"
+        }
+    };
+    format!("{start}{mistake}")
 }

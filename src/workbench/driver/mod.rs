@@ -52,6 +52,8 @@ pub(crate) mod subject;
     path = "untraced.rs"
 )]
 pub mod traced;
+#[cfg(unix)]
+mod unread;
 
 /// Maximum bytes of a line that a node writes, or that a node in virtual time reads.
 const LINE_MAX: usize = 64 * 1024 * 1024;

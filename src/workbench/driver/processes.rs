@@ -14,12 +14,13 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook_mio::v1_0::Signals;
 
 use super::LINE_MAX;
-use super::init_hint::{Written, is_late};
+use super::init_hint::{Seen, Written, is_late};
 use super::load::{self, Load};
 pub use super::program::Program;
 use super::running::Running;
 use super::stalls::{self, StallWatch};
 use super::stderr::Stderr;
+use super::unread::unread_bytes;
 use crate::reactor::ending_signals;
 use crate::time::Instant;
 use crate::wire::lines::LineBuffer;
@@ -70,9 +71,10 @@ struct Process {
     written: Written,
     /// The hint that was printed because the node has not responded to `init`.
     hint: Option<String>,
-    /// The node's load at the last check, and whether the node was idle between the last two checks.
+    /// The node's load at the last check.
     load: Load,
-    is_idle: bool,
+    /// Whether the node was idle between the last two checks. `None` if the system does not show its CPU time.
+    is_idle: Option<bool>,
     /// Whether a fault of the test has stopped the node.
     is_paused: bool,
     /// `None` if the node has started, written or resumed since the last check.
@@ -418,7 +420,7 @@ impl Process {
             written: Written::default(),
             hint: None,
             load: Load::default(),
-            is_idle: false,
+            is_idle: Some(false),
             is_paused: false,
             watch: None,
         })
@@ -486,7 +488,7 @@ impl Process {
         Ok(())
     }
 
-    /// Notes whether the node waits for a processor or has not read its `init`. Prints a hint for an idle node.
+    /// Notes whether the node waits for a processor or has not read its `init`. Prints a hint unless it is known to compute.
     fn check_load(&mut self, world: &mut World, load: Load) {
         /// Processor time in nanoseconds below which a node counts as idle: a tenth of the time between two checks.
         const IDLE_MAX: u64 = 50_000_000;
@@ -494,13 +496,19 @@ impl Process {
         let ran = load.ran.saturating_sub(self.load.ran);
         let waited = load.waited.saturating_sub(self.load.waited);
         self.load = load;
-        self.is_idle = ran + waited < IDLE_MAX && !load.is_stopped;
+        self.is_idle =
+            if load.is_stopped { Some(false) } else { (load.ran > 0).then_some(ran + waited < IDLE_MAX) };
 
         let lacks_processor = waited > IDLE_MAX;
         // A node that writes during its `init` has started. It has chosen not to read the messages of its peers.
         let is_in_init = world.awaits_init(self.node) && self.written.has_line();
-        let is_slow = lacks_processor || (!world.is_probing() && !is_in_init && self.has_unread_input(world));
-        world.note_slow(self.node, is_slow);
+        let unread = unread_bytes(&self.stdin);
+        let has_unread_input = unread.is_some_and(|bytes| bytes > 0) || world.waiting(self.node) > 0;
+        world.note_slow(
+            self.node,
+            lacks_processor || (!world.is_probing() && !is_in_init && has_unread_input),
+        );
+        world.note_possible_start(self.node, unread.is_none() && self.written.is_empty());
 
         if self.hint.is_none() {
             self.hint = self.init_hint(world);
@@ -510,24 +518,19 @@ impl Process {
         }
     }
 
-    fn init_hint(&self, world: &mut World) -> Option<String> {
+    fn init_hint(&mut self, world: &mut World) -> Option<String> {
         let elapsed = self.started.elapsed().into();
         if is_late(world, self.node, elapsed) && uses_ip(&load::member_ids(&[self.child.group()]).concat()) {
             world.waits_mut().starting_servers.insert(self.node);
         }
-        if !self.is_idle {
+        if self.is_idle == Some(false) {
             return None;
         }
-        self.written.hint(world, self.node, elapsed, self.unread())
-    }
 
-    fn has_unread_input(&self, world: &World) -> bool {
-        self.unread() > 0 || world.waiting(self.node) > 0
-    }
-
-    /// Bytes in the pipe that the node has not read.
-    fn unread(&self) -> u64 {
-        rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0)
+        let unread = unread_bytes(&self.stdin);
+        let is_running = matches!(self.child.try_wait(), Ok(None));
+        let may_be_starting = is_running && (unread.is_none() || self.is_idle.is_none());
+        self.written.hint(world, self.node, elapsed, Seen { unread, may_be_starting })
     }
 
     /// Reads the rest of stderr, including a line without a newline.

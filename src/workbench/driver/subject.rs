@@ -12,6 +12,7 @@ use super::traced::{self, Originals};
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Needs};
 use crate::workbench::interrupt;
+use crate::workbench::open_files::{self, Room};
 use crate::workbench::world::World;
 
 /// The nodes to test. `test` and `explore` run each of their tests through this type.
@@ -64,9 +65,10 @@ impl Subject<'_> {
         originals: Option<&mut Originals>,
         each_turn: impl FnMut(&World, Instant),
     ) -> io::Result<Ending> {
+        let room = self.driver().open_files(world.settings().nodes).map(Room::reserve);
         let driven = interrupt::run(world, |world| self.drive(world, data, logs, originals, each_turn));
         let ending = match interrupt::signal() {
-            None => driven.expect("only a signal prevents the start")?,
+            None => with_limit(driven.expect("only a signal prevents the start"), room.as_ref())?,
             // The signal can also have ended a node, or its start.
             Some(signal) => Ending { cut_short: Some(interrupted(signal)), ..Ending::default() },
         };
@@ -119,8 +121,26 @@ impl Subject<'_> {
 
     /// Returns what has made the tests slow so far, each hint at most once.
     pub(crate) fn take_speed_hints(&self) -> Vec<String> {
-        let Self::Traced(_, hints) = self else { return Vec::new() };
-        hints.lock().expect("no thread panicked").take_hints()
+        let mut taken = Vec::from_iter(open_files::take_note());
+        if let Self::Traced(_, hints) = self {
+            taken.extend(hints.lock().expect("no thread panicked").take_hints());
+        }
+        taken
+    }
+}
+
+/// Names the limit of open files in the error of a test for which it is too low.
+fn with_limit(driven: io::Result<Ending>, room: Option<&Room>) -> io::Result<Ending> {
+    let explain = |error: &str| room?.explain(error);
+    match driven {
+        Ok(mut ending) => {
+            ending.cut_short = ending.cut_short.map(|error| explain(&error).unwrap_or(error));
+            Ok(ending)
+        }
+        Err(error) => {
+            let kind = error.kind();
+            Err(explain(&error.to_string()).map_or(error, |text| io::Error::new(kind, text)))
+        }
     }
 }
 
@@ -153,6 +173,21 @@ impl Driver {
     /// Whether the nodes are processes, which have files and can keep them from one test to the next.
     pub(crate) const fn has_processes(self) -> bool {
         !matches!(self, Self::Simulated)
+    }
+
+    /// Estimates how many files this process has open for a test, if its nodes are processes.
+    const fn open_files(self, nodes: usize) -> Option<u64> {
+        /// The poll, the signals, the start of a process, and the files of a report.
+        const PER_TEST: u64 = 16;
+
+        let per_node = match self {
+            Self::Simulated => return None,
+            // Three pipes and the log.
+            Self::RealTime => 4,
+            // The tracer also has copies of some descriptors.
+            Self::Traced => 8,
+        };
+        Some(PER_TEST + per_node * nodes as u64)
     }
 
     pub(crate) const fn can_inject(self, fault: Fault) -> bool {

@@ -10,7 +10,7 @@ use std::{fs, io, thread};
 use super::LINE_MAX;
 use super::environment::{Environment, HARDWARE_RANDOM_NOTE, new_link};
 use super::flood::{Flood, TurnEnd};
-use super::init_hint::Written;
+use super::init_hint::{Seen, Written};
 use super::injection::{self, Injector};
 pub(crate) use super::originals::Originals;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
@@ -37,29 +37,42 @@ use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 /// A note for the reports of tests in virtual time.
 pub const NOTE: &str = "in virtual time: computing takes no time, so only the network causes latency";
 
+/// The result of a small program in virtual time, or the reason why it cannot run.
+static TRIAL: LazyLock<Result<Trial, String>> = LazyLock::new(|| {
+    // The tracer needs a thread without other child processes.
+    match thread::scope(|scope| scope.spawn(trace_sleep).join().expect("it does not panic")) {
+        Ok(Some(trial)) => Ok(trial),
+        Ok(None) => Err("system calls cannot be traced here".to_owned()),
+        Err(error) => Err(explain(&error)),
+    }
+});
+
+#[derive(Clone, Copy)]
+struct Trial {
+    has_random_addresses: bool,
+}
+
 /// Checks whether this system can run programs in virtual time. The first call runs a small program.
 ///
 /// # Errors
 /// The reason why the system cannot run them, and how to allow it.
 pub fn check() -> Result<(), String> {
-    static CHECKED: LazyLock<Result<(), String>> = LazyLock::new(|| {
-        // The tracer needs a thread without other child processes.
-        let checked = thread::scope(|scope| scope.spawn(can_trace_sleep).join().expect("it does not panic"));
-        match checked {
-            Ok(true) => Ok(()),
-            Ok(false) => Err("system calls cannot be traced here".to_owned()),
-            Err(error) => Err(explain(&error)),
-        }
-    });
-    CHECKED.clone()
+    TRIAL.clone().map(drop)
 }
 
-/// Whether the tracer sees the deadline of a program that sleeps.
-fn can_trace_sleep() -> io::Result<bool> {
+/// Whether this system refuses to give a program the same addresses in each run. Then a seed may not repeat.
+pub(crate) fn has_random_addresses() -> bool {
+    TRIAL.as_ref().is_ok_and(|trial| trial.has_random_addresses)
+}
+
+/// Runs a program that sleeps. Returns `None` if the tracer does not see its deadline.
+fn trace_sleep() -> io::Result<Option<Trial>> {
     let mut tracer = Tracer::new(Hosts { nodes: 0..1, ..Hosts::default() }, 0, FilterScope::default())?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
-    Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
+    let sleeps = tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000));
+    let has_random_addresses = tracer.nodes[0].as_ref().is_some_and(Node::has_random_addresses);
+    Ok(sleeps.then_some(Trial { has_random_addresses }))
 }
 
 /// Returns the reason why processes cannot be traced.
@@ -76,6 +89,10 @@ fn explain(error: &io::Error) -> String {
         format!("kernel.yama.ptrace_scope is {}: it has to be 0 or 1", yama.trim())
     } else if error.kind() == io::ErrorKind::PermissionDenied {
         "ptrace is forbidden here; in a container, allow it with --cap-add=SYS_PTRACE".to_owned()
+    } else if error.kind() == io::ErrorKind::Unsupported {
+        "ptrace is missing here, as in an emulated container: build the image and messenger for your own processor, which \
+         is linux/arm64 on Apple Silicon"
+            .to_owned()
     } else {
         format!("no process can be traced: {error}")
     }
@@ -515,13 +532,23 @@ impl Test<'_> {
         if world.awaits_init(number) && node.is_some_and(Node::uses_ip) {
             world.waits_mut().starting_servers.insert(number);
         }
-        let unread = node.map_or(0, |node| node.pipes.unread());
-        let hint = output.written.hint(world, number, self.now - output.started, unread);
+        let seen = Seen { unread: Some(node.map_or(0, |node| node.pipes.unread())), may_be_starting: false };
+        let hint = output.written.hint(world, number, self.now - output.started, seen);
         Ending {
             cut_short: None,
             hints: hint.into_iter().filter(|_| !is_excused(world)).collect(),
             last_words: output.stderr.last_lines(),
             has_exited: node.is_none_or(|node| node.status.is_some()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_ptrace_has_advice() {
+        assert!(explain(&nix::Error::ENOSYS.into()).contains("for your own processor"));
     }
 }

@@ -15,7 +15,12 @@ pub const NOTE: &str = "in virtual time: computing takes no time, so only the ne
 /// # Errors
 /// Always.
 pub fn check() -> Result<(), String> {
-    Err("it needs Linux on x86-64 or ARM64".to_owned())
+    Err("it needs Linux on x86-64 or ARM64; on a Mac, use Docker as in docs/virtual-time.md".to_owned())
+}
+
+#[cfg(feature = "cli")]
+pub(crate) const fn has_random_addresses() -> bool {
+    false
 }
 
 /// Returns an error.

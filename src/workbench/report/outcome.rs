@@ -171,6 +171,9 @@ pub(crate) struct Subject {
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(crate) is_built_in: bool,
     pub(crate) is_virtual: bool,
+    /// Whether the system has refused to fix the memory addresses of a program in virtual time.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) has_random_addresses: bool,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

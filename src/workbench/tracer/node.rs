@@ -16,9 +16,9 @@ use super::files::leftovers::Leftovers;
 use super::files::pipes::Pipes;
 use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
-use super::launch::launch;
+use super::launch::{has_random_addresses, launch};
+use super::sockets::Sockets;
 use super::sockets::options::Early;
-use super::sockets::{Sockets, restore_file_limit};
 use super::threads::effort::Effort;
 use super::threads::thread::{Resume, State, Thread};
 use super::time::epoch::Epochs;
@@ -121,11 +121,15 @@ impl Node {
     pub(super) fn start(start: Start<'_>, filter: &[[u8; 8]]) -> io::Result<Self> {
         let (mut child, main) = launch(start.command, filter)?;
         let mut node = Self::new(main, Pipes::take(&mut child)?, start)?;
-        restore_file_limit(main);
         node.ids.add(node.number, main);
         node.begin_program(main)?;
         node.make_ready(0, Resume::Continue);
         Ok(node)
+    }
+
+    /// Whether the system has refused to give the program the same addresses in each run.
+    pub(crate) fn has_random_addresses(&self) -> bool {
+        has_random_addresses(self.main)
     }
 
     /// Returns a node with one stopped thread.

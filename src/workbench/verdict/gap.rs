@@ -60,6 +60,8 @@ pub(crate) enum Gap {
     UnstartedOperation,
     NoSuccess,
     UnknownSeeds,
+    /// A failure or its repetition has run with random memory addresses.
+    RandomAddresses,
     /// A failure needs more seeds than have run. `command` runs them all.
     FewSeeds {
         ran: u64,
@@ -188,6 +190,7 @@ impl Gap {
             | Self::UnstartedOperation
             | Self::NoSuccess
             | Self::UnknownSeeds
+            | Self::RandomAddresses
             | Self::FewSeeds { .. }
             | Self::Unhandled(_)
             | Self::MissedFault(_)
@@ -266,6 +269,9 @@ impl fmt::Display for Gap {
             Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
+            Self::RandomAddresses => {
+                f.write_str("with random addresses, a failure can pass without a fix; search again")
+            }
             Self::FewSeeds { ran, needed, command } => {
                 write!(f, "only {ran} of {needed}{SEEDS_RAN}{command}")
             }

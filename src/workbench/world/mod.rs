@@ -317,6 +317,12 @@ impl World {
         self.cluster.nodes[node].is_slow = is_slow;
     }
 
+    /// Notes whether a node may still be starting. Such a node has more time for `init`, but no excuse after that.
+    #[cfg(unix)]
+    pub(crate) fn note_possible_start(&mut self, node: usize, may_be_starting: bool) {
+        self.cluster.nodes[node].may_be_starting = may_be_starting;
+    }
+
     /// Notes that a node waited for a processor during much of the test.
     pub(crate) fn note_starved(&mut self, node: usize) {
         self.starved.insert(node);

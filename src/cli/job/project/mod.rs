@@ -7,6 +7,7 @@ mod file;
 pub(super) mod keys;
 mod last_task;
 mod place;
+mod sim;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -19,12 +20,14 @@ use self::build::Build;
 use self::file::{Entry, Value, find};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
+pub(super) use self::sim::fallback_note;
+use self::sim::{TimeKey, is_auto, is_sim};
 use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite};
-use crate::workbench::{program, traced, workload};
+use crate::workbench::{program, workload};
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
 pub(super) const REGRESSIONS: &str = "regressions";
@@ -42,8 +45,7 @@ pub(super) struct Project {
     pub(super) is_used: bool,
     /// Whether the file alone selects the nodes, a workload program and the store, as it does for the next command.
     pub(super) selects_nodes: bool,
-    /// The key `sim = true`, if it applies to the program of the file.
-    sim: Option<Entry>,
+    time: TimeKey,
     /// The parser of this program and all entries of the file, for the commands that this one prints.
     all_keys: Option<(Command, Vec<Entry>)>,
 }
@@ -60,16 +62,14 @@ impl Project {
     }
 
     /// Checks that this system can run the program with the settings of the file, and builds it.
-    pub(super) fn prepare(&self, flags: &Flags) -> io::Result<()> {
-        // A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
-        if let Some(sim) = &self.sim
-            && let Err(reason) = traced::check()
-        {
-            return Err(sim.error(format_args!(
-                "virtual time is not available: {reason}; remove this key, or use --no-sim"
-            )));
-        }
+    pub(super) fn prepare(&self, subcommand: &str, flags: &Flags) -> io::Result<()> {
+        self.time.check(subcommand)?;
         self.build.iter().try_for_each(|build| build.run(flags))
+    }
+
+    /// Returns a clause that names the key which has turned virtual time off, or an empty text.
+    pub(super) fn cause_of_real_time(&self) -> String {
+        self.time.cause()
     }
 }
 
@@ -134,12 +134,11 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
     warnings.extend(folder.as_ref().and_then(|folder| namesake(&entries, &typed_in, folder)));
     let is_used = !entries.is_empty();
-    let has_program = find(&entries, "bin").is_some();
-    let selects_nodes = has_program
+    let selects_nodes = find(&entries, "bin").is_some()
         && given.flags.only(&["--store", POSITIONAL, NODE_ARGS]).is_empty()
         && given.flags.workload_program().is_none();
-    let sim = entries.into_iter().find(|entry| has_program && is_sim(entry, true));
-    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, sim, all_keys }))
+    let time = TimeKey::of(&entries);
+    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, time, all_keys }))
 }
 
 /// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.
@@ -226,6 +225,8 @@ fn add_keys(
         let applies = given.leaves(&entry.key) || (names_program && given.needs_workload_program());
         applies && !(is_sim(entry, false) && given.excludes_real_time())
     });
+    let has_program = find(&entries, "bin").is_some() || given.flags.has("--bin");
+    sim::decide(&mut entries, has_program)?;
 
     let mut words = vec![given.command.get_name().into()];
     add_entries(given, &entries, folder.is_some(), &mut words)?;
@@ -249,11 +250,6 @@ fn add_keys(
     Ok((words, entries))
 }
 
-/// Whether an entry is the key `sim` with this value.
-fn is_sim(entry: &Entry, value: bool) -> bool {
-    entry.key == "sim" && matches!(entry.value, Value::Switch(is_set) if is_set == value)
-}
-
 /// Refuses `args` and `build` without `bin`, because a test would pass with messenger's own node.
 fn check_program(entries: &[Entry]) -> io::Result<()> {
     match (find(entries, "bin"), find(entries, "build").or_else(|| find(entries, "args"))) {
@@ -270,7 +266,8 @@ fn add_entries(
     is_moved: bool,
     words: &mut Vec<OsString>,
 ) -> io::Result<()> {
-    for entry in entries.iter().filter(|entry| !(is_moved && entry.key == "store")) {
+    let has_no_flag = |entry: &Entry| is_auto(entry) || (is_moved && entry.key == "store");
+    for entry in entries.iter().filter(|entry| !has_no_flag(entry)) {
         let Some(flag) = given.flag(&entry.key) else { continue };
         words.extend(flag_words(entry, flag)?.into_iter().map(OsString::from));
         // `explore` prefers virtual time without a flag.

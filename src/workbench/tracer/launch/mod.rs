@@ -10,23 +10,25 @@ pub(super) mod spawns;
 mod stack;
 pub(super) mod stub;
 
-use std::env;
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::{env, fs};
 
 use nix::libc;
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use rustix::fs::{Access, access};
+use rustix::process::{Resource, prlimit};
 
 use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
 use super::ptrace::inject::run_call;
 use super::ptrace::memory;
 use super::ptrace::stop::{Stop, run_to_edge, wait};
+use crate::workbench::open_files;
 
 /// The folders in which the C library looks for a program if `PATH` is not set.
 const DEFAULT_PATH: &str =
@@ -138,7 +140,11 @@ fn attach(tid: Pid) -> io::Result<Call> {
 fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     let entry = attach(tid)?;
 
-    // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
+    // All nodes get the same limit, also after this process has raised its own.
+    if let Some(limit) = open_files::original_limit() {
+        let _ = prlimit(rustix::process::Pid::from_raw(tid.as_raw()), Resource::Nofile, limit);
+    }
+    // Docker refuses this call by default. `has_random_addresses` shows the result.
     let _ = run_call(tid, entry, libc::SYS_personality, &[to_arg(libc::ADDR_NO_RANDOMIZE)]);
     if !EXEC_RESETS_CLOCK_TRAP {
         run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
@@ -155,6 +161,13 @@ fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     install_filter(tid, entry, filter)?;
 
     entry.again().write(tid)
+}
+
+/// Whether the kernel chooses other addresses for a launched program in each run.
+pub(super) fn has_random_addresses(process: Pid) -> bool {
+    let read = |path: &str| i32::from_str_radix(fs::read_to_string(path).ok()?.trim(), 16).ok();
+    read(&format!("/proc/{process}/personality")).is_some_and(|flags| flags & libc::ADDR_NO_RANDOMIZE == 0)
+        && read("/proc/sys/kernel/randomize_va_space") != Some(0)
 }
 
 /// Runs the stub to the entry of its `read`, because [`run_call`] needs the instruction of a system call.

@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
-use std::sync::OnceLock;
 
 use nix::libc;
 use nix::unistd::Pid;
@@ -14,19 +13,16 @@ use rustix::fs::fstat;
 use rustix::io::{Errno, ioctl_fionread, read, retry_on_intr};
 use rustix::net::sockopt::{set_socket_send_buffer_size, socket_peercred};
 use rustix::net::{self, AddressFamily, SendFlags, Shutdown, SocketAddrUnix, SocketFlags, SocketType};
-use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
 use super::error::Error;
 use super::stand_in::{self, BACKLOG, BUFFER_BYTES, PLUG_BYTES};
 use crate::time::Instant;
+use crate::workbench::open_files;
 use crate::workbench::relay::connection::{Connection, Expiry, PathState, SharedConnection};
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Flow, Segment};
 
 const FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
-
-/// The limit of open files with which this process has started. It is set when the limit is raised.
-static FILE_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 
 #[derive(Default)]
 pub(crate) struct Ends {
@@ -306,23 +302,11 @@ fn new_socket() -> Result<OwnedFd, Errno> {
 }
 
 fn listen() -> Result<(OwnedFd, String), Errno> {
-    raise_file_limit();
+    // Each connection takes two descriptors, and no test knows how many it will have.
+    open_files::raise_limit();
     let socket = new_socket()?;
     let name = stand_in::name(fstat(&socket)?.st_ino);
     net::bind(&socket, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)?;
     net::listen(&socket, BACKLOG)?;
     Ok((socket, name))
-}
-
-/// Each connection takes two descriptors, and the usual limit of 1,024 is too low for a search on many processors.
-fn raise_file_limit() {
-    let limit = FILE_LIMIT.get_or_init(|| getrlimit(Resource::Nofile));
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..*limit });
-}
-
-/// Gives a new node the limit of open files that the first nodes had.
-pub(crate) fn restore_file_limit(process: Pid) {
-    if let Some(&limit) = FILE_LIMIT.get() {
-        let _ = prlimit(rustix::process::Pid::from_raw(process.as_raw()), Resource::Nofile, limit);
-    }
 }

@@ -51,7 +51,7 @@ use std::mem;
 use std::net::{Shutdown, SocketAddr};
 use std::rc::Rc;
 
-pub(super) use self::ends::{Ends, restore_file_limit};
+pub(super) use self::ends::Ends;
 use self::ends::{Outcome, Reach};
 pub(super) use self::error::Error;
 use self::handover::Handovers;
