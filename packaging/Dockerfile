@@ -1,13 +1,29 @@
-# An image with only the static binary: docker build -f packaging/Dockerfile -t messenger .
-#   docker run --rm -v "$PWD:/work" -w /work messenger test -w echo --bin ./my-node
-# For nodes that need an interpreter, copy the binary into an image that has it:
-#   COPY --from=messenger /messenger /usr/local/bin/
+# docs/virtual-time.md has the commands for the target `toolbox`.
 FROM rust:1-alpine AS build
 RUN apk add --no-cache musl-dev
 WORKDIR /build
 COPY . .
 RUN cargo build --release --locked && strip target/release/messenger
 
+# A shell with messenger, Python, Go and Node.js.
+FROM debian:trixie-slim AS toolbox
+# `go build -race` needs the C compiler, and Go's modules need the certificates.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends ca-certificates gcc git golang-go libc6-dev nodejs python3 \
+ && rm -rf /var/lib/apt/lists/*
+# `docker run --user` can select any id, and Go needs a home for its cache.
+RUN useradd --create-home --shell /bin/bash user \
+ && chmod 1777 /home/user \
+ && printf '%s\n' 'PS1="container:\W\$ "' > /home/user/.bashrc
+ENV HOME=/home/user LANG=C.UTF-8
+COPY --from=build /build/target/release/messenger /usr/local/bin/messenger
+COPY --from=build /build/LICENSE /usr/local/share/doc/messenger/LICENSE
+LABEL org.opencontainers.image.description="Messenger (MIT) includes inferno (CDDL-1.0): https://github.com/jonhoo/inferno"
+USER user
+CMD ["bash"]
+
+# The default target has only the static binary. To add it to the image of your node:
+#   COPY --from=messenger /messenger /usr/local/bin/
 FROM scratch
 COPY --from=build /build/target/release/messenger /messenger
 COPY --from=build /build/LICENSE /LICENSE
