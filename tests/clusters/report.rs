@@ -22,6 +22,7 @@ use roxmltree::{Document, Node, ParsingOptions};
 use serde_json::{Value, json};
 
 use crate::support::folder;
+use crate::support::{Need, lacks};
 
 const CHARTS: [&str; 2] = ["latency.svg", "rate.svg"];
 
@@ -239,6 +240,9 @@ fn a_test_without_operations_has_a_report() {
 
 #[test]
 fn a_file_that_cannot_be_written_is_named_and_the_others_are_written() {
+    if lacks(Need::FullDevice) {
+        return;
+    }
     let mut world = World::new(&Echo, settings()).unwrap();
     assert!(own::simulate(&mut world));
     let results = Results::of(&world);

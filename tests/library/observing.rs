@@ -7,7 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use crate::one_node::{OneNode as _, n1};
-use crate::support::{INIT, INIT_OK, Node, answers, echo, folder, kill, messenger, messenger_path, run};
+use crate::support::{
+    INIT, INIT_OK, Need, Node, answers, echo, folder, kill, lacks, messenger, messenger_path, run,
+};
 use messenger::nodes::course::Messenger;
 use messenger::workbench::TestCluster;
 use serde_json::{Value, json};
@@ -263,8 +265,10 @@ fn an_idle_node_has_written_its_trace() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn trace_lines_that_cannot_be_written_are_counted() {
+    if lacks(Need::FullDevice) {
+        return;
+    }
     let (mut node, errors) = spawn(&["--trace", "/dev/full"]);
     for n in 0..50 {
         node.request(&echo(n, "1"));

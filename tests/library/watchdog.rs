@@ -5,6 +5,7 @@ use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use crate::support::watchdog::{Limits, watch_with};
+use crate::support::{Need, lacks};
 
 const SHORT: Duration = Duration::from_millis(500);
 
@@ -20,16 +21,20 @@ fn a_process_that_sleeps_is_killed() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn an_endless_loop_is_killed() {
+    if lacks(Need::Proc) {
+        return;
+    }
     assert_eq!(run("while :; do :; done", Limits { idle: Duration::MAX, cpu: SHORT }).signal(), Some(9));
 }
 
 /// The child ends after two seconds of CPU time.
 #[test]
-#[cfg(target_os = "linux")]
 #[ignore = "slow"]
 fn a_process_whose_child_computes_is_not_idle() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let script = "(ulimit -t 2; while :; do :; done); exit 0";
     assert!(run(script, Limits { idle: 3 * SHORT, cpu: Duration::MAX }).success());
 }

@@ -10,6 +10,7 @@ mod docs;
 mod explore;
 mod grade;
 mod node;
+mod platforms;
 mod test;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod traced;

@@ -3,6 +3,7 @@
 
 mod programs;
 mod sample;
+mod system;
 pub mod watchdog;
 
 use std::env;
@@ -21,6 +22,7 @@ use serde_json::Value;
 
 pub use self::programs::{cargo, example, messenger_path, repository};
 pub use self::sample::{has_all_seeds, sample};
+pub use self::system::{Need, has, imitation, lacks, repeats_seeds, sim};
 pub use self::watchdog::watch;
 
 pub const INIT: &str = r#"{"id":0,"src":"c0","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]}}"#;
@@ -31,13 +33,6 @@ pub fn messenger(args: &[&str]) -> Command {
     command.args(args);
     command
 }
-
-/// Whether programs can run in virtual time on this system.
-pub const HAS_TRACER: bool =
-    cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
-
-/// The flag for a test of a program in virtual time, if this system has it. A busy machine does not change such a test.
-pub const SIM: &[&str] = if HAS_TRACER { &["--sim"] } else { &[] };
 
 /// Runs the command with `input` as its stdin until it ends.
 pub fn run(mut command: Command, input: &[u8]) -> Output {

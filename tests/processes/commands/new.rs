@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
-use crate::support::{SIM, example, folder, installed, messenger, python, repository, run};
+use crate::support::{example, folder, installed, messenger, python, repository, run, sim};
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
@@ -29,7 +29,7 @@ fn assert_passes(folder: &Path, program: &Path, retrying: &Path) {
     let output = run(grade, b"");
     assert!(output.status.success(), "{}", text(&output.stdout));
     let mut test = messenger(&["test", "--bin", retrying.to_str().unwrap(), "--seed", "1", "--store"]);
-    test.arg(folder).args(PARTITIONED.split(' ')).args(SIM);
+    test.arg(folder).args(PARTITIONED.split(' ')).args(sim());
     let output = run(test, b"");
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
 }
@@ -49,8 +49,8 @@ fn assert_readme_commands_work(folder: &Path, program: &Path) {
     thread::scope(|scope| {
         for (words, time, status, store) in [
             ("-w echo --time-limit 1", &[][..], 0, "echo"),
-            ("-w broadcast --time-limit 2 --rate 20", SIM, 0, "broadcast"),
-            (PARTITIONED, SIM, 1, "partitioned"),
+            ("-w broadcast --time-limit 2 --rate 20", sim(), 0, "broadcast"),
+            (PARTITIONED, sim(), 1, "partitioned"),
         ] {
             scope.spawn(move || {
                 let mut command =

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::geteuid;
 use serde_json::{Value, json};
 
-use crate::support::{HAS_TRACER, messenger, messenger_path, numbered_folder, run, run_in, run_text};
+use crate::support::{Need, lacks, messenger, messenger_path, numbered_folder, run, run_in, run_text};
 
 /// The build adds a line to the file `builds`.
 const PROGRAM: &str =
@@ -261,8 +261,10 @@ fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_signal_ends_the_commands_of_a_build_that_has_a_terminal() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let Some(python) = crate::support::interpreter() else { return };
     let build = r#"test -r /dev/tty && sh -c "trap 'touch signalled' TERM; echo \$\$ > inner; kill $PPID; sleep 9 & wait; exec sleep 20"; touch late"#;
     let folder = project(format!("bin = './node'\nbuild = {0}{build}{0}\n", "'".repeat(3)));
@@ -308,7 +310,7 @@ fn a_task_or_a_workload_without_its_flag_is_refused() {
 fn a_grade_applies_isolate_or_refuses() {
     let folder = project([PROGRAM, "isolate = true\n"].concat());
     assert!(run_in(&folder, "grade gossip-glomers --task 1", 254).contains("needs virtual time"));
-    if HAS_TRACER {
+    if !lacks(Need::VirtualTime) {
         assert!(run_in(&folder, "grade the-messenger --sim", 254).contains("a conversation"));
         run_in(&folder, "grade gossip-glomers --task 1 --sim --seeds 1", 0);
         assert_eq!(latest(&folder, "plan.json")["isolate"], true);

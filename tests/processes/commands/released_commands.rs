@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clojure_reader::edn::{self, Edn};
 
-use crate::support::{self, folder, messenger, messenger_path, run, run_text, watch};
+use crate::support::{self, Need, folder, lacks, messenger, messenger_path, run, run_text, watch};
 use crate::test::workbench::{outcome, test};
 
 const VALID: &str = "Everything looks good! ヽ(‘ー`)ノ";
@@ -299,8 +299,10 @@ fn shell(folder: &Path, script: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn exit_statuses_are_right_with_a_closed_stdout_and_a_full_disk() {
+    if lacks(Need::FullDevice) {
+        return;
+    }
     let folder = folder("full");
     let invalid = "(sleep 0.2; $0 test -w broadcast --sim --planted --seed 1 --time-limit 5 --rate 50 \
                    --nemesis partition --nemesis-interval 1 JSON) | true; exit ${PIPESTATUS[0]}";

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::support::{SIM, example, folder, messenger, run_text};
+use crate::support::{example, folder, messenger, run_text, sim};
 
 const README: &str = include_str!("../../../examples/README.md");
 
@@ -29,7 +29,7 @@ fn the_readme_has_each_example() {
 fn each_node_is_valid() {
     for (name, flags) in rows().filter(|(_, flags)| flags.starts_with("-w ")) {
         let mut test = messenger(&["test", "--seed", "1", "--time-limit", "6", "--nemesis-interval", "1"]);
-        test.args(flags.split(' ')).args(SIM).arg("--store").arg(folder(name));
+        test.args(flags.split(' ')).args(sim()).arg("--store").arg(folder(name));
         test.arg("--bin").arg(example(name).get_program());
 
         let (status, stdout, stderr) = run_text(test, b"");

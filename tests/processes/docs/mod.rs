@@ -2,6 +2,7 @@
 
 mod course_page;
 mod examples;
+mod guide;
 mod links;
 mod protocols;
 mod readme;

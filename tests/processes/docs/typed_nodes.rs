@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use crate::support::{SIM, example, folder, message, messenger, run, run_text};
+use crate::support::{example, folder, message, messenger, run, run_text, sim};
 use serde_json::{Value, json};
 
 /// The typed examples, with their maximum numbers of lines.
@@ -58,7 +58,7 @@ fn typed_nodes_are_valid_in_the_workbench() {
                     .arg("--bin")
                     .arg(example(name).get_program())
                     .args(words.split(' '))
-                    .args(SIM);
+                    .args(sim());
                 let (status, stdout, stderr) = run_text(command, b"");
                 assert_eq!(status, Some(0), "{name}: {stdout}{stderr}");
             });

@@ -6,7 +6,7 @@ use std::{env, fs};
 
 use serde_json::{Value, json};
 
-use crate::support::{folder, installed, messenger_path, repository, run_text};
+use crate::support::{Need, folder, installed, lacks, messenger_path, repository, run_text};
 
 /// A search in which some seeds fail.
 const PLANTED: &str = "-w broadcast --planted --node-count 3 --rate 5 --time-limit 2 --shrink 0";
@@ -66,8 +66,10 @@ fn shards_of_gnu_parallel_give_the_result_of_one_search() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_search_with_a_missing_or_unfinished_shard_is_unknown() {
+    if lacks(Need::FullDevice) {
+        return;
+    }
     let folder = folder("missing");
     let explore = |part: u32, more: &str, status| {
         let line = format!(
@@ -175,9 +177,11 @@ fn an_evicted_pod_ends_and_keeps_its_counts() {
     assert!(merge(&folder, "night", 2)["seeds"].as_u64() > Some(0));
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_large_file_that_is_no_summary_needs_little_memory() {
+    if lacks(Need::MemoryLimit) {
+        return;
+    }
     let folder = folder("foreign");
     fs::write(
         folder.join("other.json"),

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{self, folder, messenger, run, run_text};
+use crate::support::{self, Need, folder, lacks, messenger, run, run_text};
 use messenger::workbench::grade::{Suite, Task};
 use roxmltree::Document;
 use serde_json::{Value, json};
@@ -282,8 +282,10 @@ fn a_signal_ends_the_programs_of_a_grade() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_full_disk_is_an_error() {
+    if lacks(Need::FullDevice) {
+        return;
+    }
     let full = || fs::OpenOptions::new().write(true).open("/dev/full").ok();
     let folder = folder("full");
     let test = messenger(&["test", "-w", "echo", "--sim", "--time-limit", "1", "--json"]);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::{
-    INIT, INIT_OK, Node, echo, example, folder, kill, messenger, messenger_path, run, run_text,
+    INIT, INIT_OK, Need, Node, echo, example, folder, kill, lacks, messenger, messenger_path, run, run_text,
 };
 
 fn request(kind: &str, delta: i64) -> String {
@@ -51,9 +51,11 @@ fn expect_error(folder: &PathBuf, before: &str) -> String {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 #[ignore = "slow"]
 fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
+    if lacks(Need::Sys) {
+        return;
+    }
     let folder = folder("errors");
     let stderr = expect_error(&folder, "trap '' XFSZ; ulimit -f 1;");
     assert!(stderr.contains("data folder") && stderr.contains("File too large"), "{stderr}");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::{INIT, INIT_OK, Node, echo, example};
+use crate::support::{INIT, INIT_OK, Need, Node, echo, example, lacks};
 
 /// Their responses fill the output 12 times. The requests fit into a pipe.
 const REQUESTS: usize = 768;
@@ -45,8 +45,10 @@ fn requests_timers_and_commands_share_the_output() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn with_a_full_stdout_timers_and_commands_wait() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let mut node = busy_node(500, 0);
     super::reactor::wait_until_it_stops_reading(&node);
     assert!(node.memory("VmHWM") < 32 << 20, "{} bytes", node.memory("VmHWM"));

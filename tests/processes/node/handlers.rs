@@ -7,7 +7,8 @@ use std::process::{ChildStderr, Command};
 use serde_json::json;
 
 use crate::support::{
-    INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
+    INIT, INIT_OK, Need, Node, echo, echo_ok, ending_signals, example, kill, lacks, message, messenger,
+    run_text,
 };
 
 /// The workbench sets this variable.
@@ -85,7 +86,6 @@ fn only_the_first_response_of_a_type_to_a_one_way_message_is_logged() {
 }
 
 /// Waits until the next signal counts as a second one: the node has not run for longer than the 250 ms of the rule.
-#[cfg(target_os = "linux")]
 fn wait_until_the_signal_is_old(node: &Node) {
     let state = || -> Vec<String> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", node.child.id())).unwrap();
@@ -106,9 +106,11 @@ fn wait_until_the_signal_is_old(node: &Node) {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_whose_handler_loops() {
+    if lacks(Need::Proc) {
+        return;
+    }
     for (signal, number) in [("INT", 2), ("TERM", 15)] {
         let mut node = start(&mut example("misbehaving"));
         node.send(&request(r#""loop""#));
@@ -122,9 +124,11 @@ fn a_second_signal_kills_a_node_whose_handler_loops() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
+    if lacks(Need::Proc) {
+        return;
+    }
     for variable in [None, Some(TESTED)] {
         let mut node = start(example("misbehaving").envs(variable));
         node.request(&request(r#""loop_at_shutdown""#));
@@ -152,9 +156,11 @@ fn two_signals_in_quick_succession_count_as_one() {
 }
 
 /// With a second thread, `malloc` takes locks.
-#[cfg(target_os = "linux")]
 #[test]
 fn an_echo_node_has_one_thread() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let node = start(&mut example("typed_echo"));
     assert_eq!(std::fs::read_dir(format!("/proc/{}/task", node.child.id())).unwrap().count(), 1);
 }
@@ -300,6 +306,9 @@ fn a_hub_sends_all_its_values_before_it_ends() {
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[test]
 fn long_lines_reuse_the_memory_of_their_handler() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let mut node = start(&mut example("misbehaving"));
     let line = request(&format!(r#""allocate","padding":"{}""#, "x".repeat(1_300_000)));
     let mut faults_after = |lines| {

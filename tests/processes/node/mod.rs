@@ -7,5 +7,6 @@ mod fairness;
 mod handlers;
 pub mod reactor;
 mod restarts;
+mod shared_stderr;
 mod starters;
 mod tagged;

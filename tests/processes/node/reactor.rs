@@ -9,10 +9,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::{
-    INIT, INIT_OK, Node, answers, echo, echo_ok, ending_signals, example, folder, kill, message, messenger,
-    messenger_path, run, watch,
+    INIT, INIT_OK, Need, Node, answers, echo, echo_ok, ending_signals, example, folder, has, kill, lacks,
+    message, messenger, messenger_path, run, watch,
 };
-use rustix::fs::{CWD, FileType, Mode, OFlags, fcntl_getfl, mknodat};
+use rustix::fs::{OFlags, fcntl_getfl};
 use serde_json::Value;
 
 #[test]
@@ -100,8 +100,10 @@ fn an_echo_of_8_mib_is_answered() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn the_memory_of_long_messages_is_freed_without_a_further_message() {
+    if lacks(Need::Proc) {
+        return;
+    }
     // Otherwise glibc keeps freed memory: see the limits in docs/performance.md.
     let mut node = Node::spawn(messenger(&[]).env("MALLOC_MMAP_THRESHOLD_", "131072"));
     assert_eq!(node.request(INIT), INIT_OK);
@@ -129,8 +131,10 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn memory_is_limited_by_the_maximum_length_of_a_line() {
+    if lacks(Need::Proc) {
+        return;
+    }
     for (args, bound) in [(&[][..], 80 << 20), (&["--max-line", "1MiB"][..], 8 << 20)] {
         let mut node = Node::spawn(&mut messenger(args));
         assert_eq!(node.request(INIT), INIT_OK);
@@ -151,9 +155,11 @@ fn memory_is_limited_by_the_maximum_length_of_a_line() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn with_a_full_stdout_a_node_stops_reading() {
     const COUNT: u64 = 400_000;
+    if lacks(Need::Proc) {
+        return;
+    }
     let mut node = Node::initialised();
     let mut stdin = node.stdin.take().unwrap();
     let writer = thread::spawn(move || {
@@ -174,7 +180,6 @@ fn with_a_full_stdout_a_node_stops_reading() {
     node.end();
 }
 
-#[cfg(target_os = "linux")]
 pub fn wait_until_it_stops_reading(node: &Node) {
     let (mut seen, mut times) = (0, 0);
     while times < 5 {
@@ -190,8 +195,10 @@ pub fn wait_until_it_stops_reading(node: &Node) {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_waiting_node_takes_no_processor_time() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let ticks = |node: &Node| -> u64 {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.child.id())).unwrap();
         let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
@@ -247,7 +254,7 @@ fn stdin_and_stdout_can_be_files() {
 #[test]
 fn a_named_pipe_is_read_to_its_end() {
     let pipe = folder("pipe").join("pipe");
-    mknodat(CWD, &pipe, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).unwrap();
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let mut writer = File::options().read(true).write(true).open(&pipe).unwrap();
     let stdin = File::open(&pipe).unwrap();
     writer.write_all(format!("{INIT}\n{}\n", echo(1, "1")).as_bytes()).unwrap();
@@ -328,6 +335,9 @@ fn a_node_without_a_drain_timeout_ends_when_it_is_idle() {
 
 #[test]
 fn a_line_beyond_memory_is_skipped() {
+    if lacks(Need::MemoryLimit) {
+        return;
+    }
     let mut command = std::process::Command::new("bash");
     let binary = messenger_path();
     command.args(["-c", &format!("ulimit -v 400000; exec {binary} --max-line 1GiB")]);
@@ -348,6 +358,9 @@ fn a_line_beyond_memory_is_skipped() {
 
 #[test]
 fn the_flags_of_a_shared_pipe_never_change() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let (reader, writer) = std::io::pipe().unwrap();
     let (out_reader, out_writer) = std::io::pipe().unwrap();
     let mut child = messenger(&[])
@@ -669,12 +682,12 @@ fn a_continued_node_handles_the_replies_in_a_closed_stdin_before_timeouts() {
 /// Stops a node, responds to its calls, and continues it after all their timeouts have expired.
 fn assert_no_timeout_after_a_pause(after_responses: fn(&mut Node)) {
     // The responses need several reads. Only on Linux does the node enlarge its pipe for them.
-    const COUNT: usize = if cfg!(target_os = "linux") { 2_000 } else { 100 };
+    let count = if has(Need::LargePipes) { 2_000 } else { 100 };
     loop {
         let mut node = Node::initialised();
         let start = Instant::now();
-        node.send(proxies(COUNT as u64).trim_end());
-        for _ in 0..COUNT {
+        node.send(proxies(count as u64).trim_end());
+        for _ in 0..count {
             assert!(node.line().contains(r#""dest":"n2""#));
         }
         kill(node.child.id(), "STOP");
@@ -682,14 +695,14 @@ fn assert_no_timeout_after_a_pause(after_responses: fn(&mut Node)) {
             // On a slow machine, a call can have timed out before the node was stopped.
             continue;
         }
-        for id in 1..=COUNT {
+        for id in 1..=count {
             node.send(&format!(r#"{{"src":"n2","dest":"n1","body":{{"type":"x_ok","in_reply_to":{id}}}}}"#));
         }
         after_responses(&mut node);
         thread::sleep(Duration::from_millis(1200));
         kill(node.child.id(), "CONT");
-        let answered = (0..COUNT).filter(|_| node.line().contains("proxy_ok")).count();
-        assert_eq!(answered, COUNT);
+        let answered = (0..count).filter(|_| node.line().contains("proxy_ok")).count();
+        assert_eq!(answered, count);
         return;
     }
 }

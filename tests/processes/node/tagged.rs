@@ -1,6 +1,6 @@
 //! What the author of a node with `#[serde(tag)]` sees.
 
-use crate::support::{INIT, SIM, echo, example, folder, messenger, run_text};
+use crate::support::{INIT, echo, example, folder, messenger, run_text, sim};
 
 #[test]
 fn only_a_buffered_body_is_logged_and_only_once() {
@@ -18,7 +18,7 @@ fn only_a_buffered_body_is_logged_and_only_once() {
 fn test(name: &str, flags: &[&str]) -> (Option<i32>, String) {
     let mut test =
         messenger(&["test", "-w", "echo", "--seed", "1", "--node-count", "1", "--time-limit", "3"]);
-    test.args(SIM)
+    test.args(sim())
         .args(flags)
         .arg("--store")
         .arg(folder(name))

@@ -10,7 +10,7 @@ use std::{fs, thread};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
-use crate::support::{HAS_TRACER, Node, example, folder, messenger, python, run_text};
+use crate::support::{Need, Node, example, folder, lacks, messenger, python, run_text};
 
 /// Starts a command in a process group of its own, as a shell does.
 fn start(mut command: Command, folder: &Path, words: &str) -> Node {
@@ -80,7 +80,7 @@ fn a_simulated_test_writes_its_plan_and_ends_by_the_signal() {
 
 #[test]
 fn a_test_of_a_looping_program_prints_only_certain_findings() {
-    let times = if HAS_TRACER { &["", " --sim"][..] } else { &[""] };
+    let times = if !lacks(Need::VirtualTime) { &["", " --sim"][..] } else { &[""] };
     for time in times {
         for (workload, interrupt) in [("echo", terminate as fn(&Node)), ("broadcast", press_ctrl_c)] {
             let Some(folder) = with_node(&format!("{workload}{time}")) else { return };
@@ -166,7 +166,8 @@ for line in sys.stdin:
             pass
     reply = {**body, 'type': body['type'] + '_ok', 'in_reply_to': body['msg_id']}
     print(json.dumps({'src': message['dest'], 'dest': message['src'], 'body': reply}), flush=True)";
-    if !HAS_TRACER || python(&folder.join("node.py"), &format!("#!/usr/bin/env python3\n{node}\n")).is_none()
+    if lacks(Need::VirtualTime)
+        || python(&folder.join("node.py"), &format!("#!/usr/bin/env python3\n{node}\n")).is_none()
     {
         return;
     }
@@ -223,7 +224,7 @@ fn an_interrupted_shard_prints_its_seeds_and_is_unfinished() {
 
 #[test]
 fn an_interrupted_reduction_keeps_the_failure_and_its_smallest_plan() {
-    let Some(folder) = with_node("reduction").filter(|_| HAS_TRACER) else { return };
+    let Some(folder) = with_node("reduction").filter(|_| !lacks(Need::VirtualTime)) else { return };
     let words = "explore -w echo --nemesis none --jobs 1 --new-starts --shrink 1h --junit j.xml --bin ./node.py -- alone";
     let mut search = start(messenger(&[]), &folder, words);
     wait_for_loop(&mut search, &folder);
@@ -242,8 +243,10 @@ fn an_interrupted_reduction_keeps_the_failure_and_its_smallest_plan() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_second_signal_ends_a_blocked_test_and_its_nodes() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let folder = folder("blocked");
     fs::write(folder.join("node.sh"), format!("sleep 600 &\nyes {} >&2\n", "x".repeat(200))).unwrap();
     let mut test =

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{SIM, echo, example, folder, messenger, run_text};
+use crate::support::{echo, example, folder, messenger, run_text, sim};
 use serde_json::Value;
 
 /// Runs an example with arguments split at spaces. Returns the exit status, stdout and stderr.
@@ -101,7 +101,7 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
 fn a_panic_of_a_process_ends_its_test() {
     let store = folder("panicking");
     let node = example("panicking");
-    for sim in [&[], SIM] {
+    for sim in [&[], sim()] {
         let mut test = messenger(&["test", "-w", "echo", "--node-count", "1", "--time-limit", "5"]);
         test.args(sim).arg("--bin").arg(node.get_program()).arg("--store").arg(&store);
         let (status, stdout, stderr) = run_text(test, b"");

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::{folder, messenger_path, run_text};
+use crate::support::{Need, folder, lacks, messenger_path, run_text};
 
 /// A file size limit that allows the report, in blocks of 512 bytes.
 const ROOMY: u32 = 400;
@@ -45,8 +45,10 @@ fn an_own_node_that_reaches_the_file_size_limit_is_unknown() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 fn the_file_size_limit_is_also_found_in_virtual_time() {
+    if lacks(Need::VirtualTime) {
+        return;
+    }
     assert_unknown(&test_with_file_size_limit(ROOMY, "virtual", &["--sim", "--bin", "sh", "--", "-c", FILL]));
 }
 

@@ -5,7 +5,7 @@ use std::{fs, thread};
 use serde_json::{Value, json};
 
 use super::workbench::{outcome, test};
-use crate::support::{folder, python};
+use crate::support::{Need, folder, lacks, python};
 
 /// A set that is not replicated. After an add, the process that the first argument names stops for 4 s.
 const NODE: &str = r#"#!/usr/bin/env python3
@@ -59,7 +59,7 @@ fn only_values_that_are_missing_after_a_stall_are_unknown() {
         (&["none"], &short, 1, None),
         (&["none"], &paused, 1, None),
     ];
-    if cfg!(target_os = "linux") {
+    if !lacks(Need::Proc) {
         tests.push((&["node"], &short, 2, Some("n0")));
     }
 

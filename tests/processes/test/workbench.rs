@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Output;
 use std::thread;
 
-use crate::support::{self, folder, messenger, messenger_path, run};
+use crate::support::{self, Need, folder, lacks, messenger, messenger_path, run};
 use serde_json::Value;
 
 pub fn test(folder: &Path, args: &[&str]) -> Output {
@@ -256,8 +256,10 @@ fn stderr_is_read_until_a_node_exits() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn an_interrupted_test_ends_its_nodes_and_their_children() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let folder = folder("interrupted");
     let marker = format!("{}", 86_400 + std::process::id());
     let by = format!("subprocess.Popen(['sleep', '{marker}'], start_new_session=True)\nwhile line");
@@ -414,6 +416,9 @@ fn paths_and_arguments_need_not_be_utf8() {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
 
+    if lacks(Need::ByteNames) {
+        return;
+    }
     let folder = folder("bytes").join(OsStr::from_bytes(b"a \xff"));
     fs::create_dir_all(&folder).unwrap();
     let node = folder.join(OsStr::from_bytes(b"\xfe.py"));

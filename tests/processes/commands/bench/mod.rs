@@ -1,5 +1,6 @@
 //! `messenger bench` with correct, slow and broken nodes.
 
+// `perf` needs Linux.
 #[cfg(target_os = "linux")]
 mod flamegraph;
 mod without_cli;
@@ -11,7 +12,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{Node, folder, kill, messenger, messenger_path, python, run_text};
+use crate::support::{Need, Node, folder, kill, lacks, messenger, messenger_path, python, run_text};
 
 /// An open loop has the same number of requests on any machine.
 const TEN_REQUESTS: &str = "--rate 1000 --time-limit 0.01";
@@ -269,15 +270,17 @@ fn programs_take_turns_and_their_names_stay_text() {
     assert_eq!(page.descendants().filter(|element| element.has_tag_name("polyline")).count(), 4);
     assert!(html.contains("&lt;b&gt;"));
 
-    if cfg!(target_os = "linux") {
+    if !lacks(Need::Proc) {
         assert!(stdout.lines().nth(1).unwrap().starts_with("  capacity: "), "{stdout}");
         assert_eq!(html.matches("<strong>capacity: ").count(), 2);
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn cpu_and_memory_include_children_and_finished_threads() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let Some(bench) = Bench::with_python("usage") else { return };
     let code = "
 import threading
@@ -297,9 +300,11 @@ thread.join()";
     assert!(results["programs"][0]["peak_memory_bytes"].as_u64() > Some(50_000_000), "{results}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn each_node_gets_pipes_of_256_kib() {
+    if lacks(Need::LargePipes) {
+        return;
+    }
     let Some(bench) = Bench::with_python("pipes") else { return };
     let code = "import fcntl\nfor pipe in 0, 1: assert fcntl.fcntl(pipe, fcntl.F_GETPIPE_SZ) == 256 * 1024";
     assert_eq!(first_load(&bench.scripted(ONE_REQUEST, 1, code))["responses"], 1);
@@ -323,9 +328,11 @@ fn an_interrupt_ends_the_node_and_its_children() {
     assert_eq!(output, "started\n");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_child_that_leaves_the_process_group_is_killed() {
+    if lacks(Need::Proc) {
+        return;
+    }
     let Some(bench) = Bench::with_python("session") else { return };
     let code = "
 import fcntl

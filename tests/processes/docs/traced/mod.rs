@@ -1,5 +1,4 @@
 //! Pages whose commands run programs in virtual time.
 
 mod exercises;
-mod guide;
 mod servers;

@@ -6,6 +6,8 @@
 //! - `console`: commands after `$ `, each with its output on a terminal of 80 by 24;
 //! - `python`: the part "Your code" of `node.py`;
 //! - `diff`: a change of one line of `node.py`.
+//!
+//! Where a seed does not repeat, as on a Mac or in a container, only the verdicts have to be those of the page.
 
 use std::io::Read;
 use std::os::unix::process::CommandExt;
@@ -16,7 +18,7 @@ use std::{fs, iter};
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::node::reactor::open_terminal;
-use crate::support::{folder, interpreter, messenger, python, repository};
+use crate::support::{Need, folder, interpreter, lacks, messenger, python, repeats_seeds, repository};
 
 const CUT: &str = "[…]";
 const YOUR_CODE: &str = "---- Your code ----\n";
@@ -90,6 +92,12 @@ fn is_shown(output: &str, shown: &str) -> bool {
     rest.is_some_and(|rest| rest.ends_with(last))
 }
 
+fn has_verdicts(output: &str, shown: &str) -> bool {
+    [": INVALID", ": valid", " passed"]
+        .iter()
+        .all(|verdict| output.contains(verdict) || !shown.contains(verdict))
+}
+
 /// Follows pages in a folder.
 struct Reader {
     folder: PathBuf,
@@ -150,7 +158,9 @@ impl Reader {
         }
 
         let (status, output) = run_on_terminal(arguments, &self.folder);
-        assert!(is_shown(&output, shown), "{command} prints:\n{output}\n\nThe page shows:\n{shown}");
+        let is_expected =
+            if repeats_seeds() { is_shown(&output, shown) } else { has_verdicts(&output, shown) };
+        assert!(is_expected, "{command} prints:\n{output}\n\nThe page shows:\n{shown}");
         assert_eq!(status, Some(i32::from(shown.contains("INVALID"))), "{command}:\n{output}");
         self.commands += 1;
     }
@@ -172,6 +182,9 @@ fn the_readme_shows_a_failure() {
 
 #[test]
 fn the_manual_shows_the_output_of_bench() {
+    if lacks(Need::Proc) {
+        return;
+    }
     // A debug build adds a note, and a busy machine adds a remark after `;`.
     let without_figures = |text: &str| {
         let lines = text.lines().filter(|line| !line.starts_with("note:"));
