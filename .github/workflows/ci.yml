@@ -27,3 +27,12 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: .ci/run ${{ github.event_name == 'workflow_dispatch' && 'all' || '' }}
+
+  # The two commands of the README on Apple Silicon. Without CI=true, a test skips itself if a program is missing.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo run --release -p perf --example throughput --locked
+      - run: env -u CI cargo test --locked --no-fail-fast
