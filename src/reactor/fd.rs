@@ -152,8 +152,8 @@ fn widen(pipe: BorrowedFd<'_>) {
 
 /// Opens the file of a descriptor again, to get a non-blocking description that no other process shares.
 ///
-/// Returns `None` if this fails, for instance without `/proc` or after `su`, and on systems other than Linux. There, opening the path
-/// would only duplicate the descriptor, and the description would stay shared.
+/// Returns `None` if this fails, for instance without `/proc` or after `su`, and on systems other than Linux. There,
+/// opening the path would only duplicate the descriptor, and the description would stay shared.
 pub(super) fn open_again(fd: BorrowedFd<'_>, access: OFlags) -> Option<OwnedFd> {
     if !cfg!(target_os = "linux") {
         return None;

@@ -1,13 +1,18 @@
 //! Reads and writes on a description that has to stay blocking. Each call first polls whether it would wait.
 //!
-//! A write can still wait for the reader: if another writer takes the room first, or if a terminal has room for only a
-//! part of a line.
+//! A write waits for the reader only if another writer takes the room first.
 
 use std::os::fd::BorrowedFd;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{Errno, Result, retry_on_intr};
-use rustix::pipe::PIPE_BUF;
+use rustix::termios::isatty;
+
+/// The bytes for which a writable pipe has room: 4,096 on Linux, and 512 on macOS.
+const PIPE_ROOM: usize = rustix::pipe::PIPE_BUF;
+
+/// The bytes for which a writable terminal has room, on Linux and on macOS.
+const TERMINAL_ROOM: usize = 256;
 
 /// Reads once. Fails with `EAGAIN` if there is no input.
 #[cold]
@@ -19,6 +24,7 @@ pub(super) fn read(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<usize> {
 /// Writes until the file is full, and returns the number of bytes. Fails with `EAGAIN` if it is full already.
 #[cold]
 pub(super) fn write(fd: BorrowedFd<'_>, lines: &[u8]) -> Result<usize> {
+    let first_piece = if isatty(fd) { piece_for_terminal } else { piece_for_pipe };
     let mut written = 0;
     while written < lines.len() {
         let piece = first_piece(&lines[written..]);
@@ -35,9 +41,15 @@ pub(super) fn write(fd: BorrowedFd<'_>, lines: &[u8]) -> Result<usize> {
 /// Returns as many whole lines as a writable pipe has room for, or the start of a longer line.
 ///
 /// With whole lines, a line of another writer does not end up inside one of ours.
-fn first_piece(lines: &[u8]) -> &[u8] {
-    let fitting = &lines[..lines.len().min(PIPE_BUF)];
+fn piece_for_pipe(lines: &[u8]) -> &[u8] {
+    let fitting = &lines[..lines.len().min(PIPE_ROOM)];
     memchr::memrchr(b'\n', fitting).map_or(fitting, |newline| &fitting[..=newline])
+}
+
+/// Returns the start of the first line, or its newline. A terminal translates a newline in a step that needs room again.
+fn piece_for_terminal(lines: &[u8]) -> &[u8] {
+    let fitting = &lines[..lines.len().min(TERMINAL_ROOM)];
+    memchr::memchr(b'\n', fitting).map_or(fitting, |newline| &fitting[..newline.max(1)])
 }
 
 /// Fails with `EAGAIN` if a call would wait. A closed file counts as ready, so that the call returns its error.
@@ -74,10 +86,16 @@ mod tests {
     }
 
     #[test]
+    fn a_terminal_gets_short_pieces_and_each_newline_alone() {
+        assert_eq!([&b"ab\nc"[..], b"\nc"].map(piece_for_terminal), [&b"ab"[..], b"\n"]);
+        assert_eq!(piece_for_terminal(&[b'x'; TERMINAL_ROOM + 1]).len(), TERMINAL_ROOM);
+    }
+
+    #[test]
     fn only_a_line_above_the_limit_is_split() {
         let line = |length: usize| "x".repeat(length - 1) + "\n";
-        assert_eq!(first_piece((line(2) + &line(PIPE_BUF - 2) + "y\n").as_bytes()).len(), PIPE_BUF);
-        assert_eq!(first_piece((line(2) + &line(PIPE_BUF - 1)).as_bytes()).len(), 2);
-        assert_eq!(first_piece(line(PIPE_BUF + 1).as_bytes()).len(), PIPE_BUF);
+        assert_eq!(piece_for_pipe((line(2) + &line(PIPE_ROOM - 2) + "y\n").as_bytes()).len(), PIPE_ROOM);
+        assert_eq!(piece_for_pipe((line(2) + &line(PIPE_ROOM - 1)).as_bytes()).len(), 2);
+        assert_eq!(piece_for_pipe(line(PIPE_ROOM + 1).as_bytes()).len(), PIPE_ROOM);
     }
 }

@@ -1,7 +1,7 @@
 //! Writes to stderr without blocking the node.
 
 use std::io::{self, Write as _};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::fs::{FileType, OFlags, fstat};
@@ -49,7 +49,8 @@ impl Stderr {
     fn write_to_pipe(&self, lines: &[u8]) -> u64 {
         let result = match &self.private {
             Some(private) => rustix::io::write(private, lines),
-            None => polled::write(rustix::stdio::stderr(), lines),
+            // On macOS, a long line needs several calls. The lock keeps other threads out of it.
+            None => polled::write(io::stderr().lock().as_fd(), lines),
         };
         let rest = &lines[result.unwrap_or(0)..];
         if rest.is_empty() { 0 } else { memchr::memchr_iter(b'\n', rest).count() as u64 }
