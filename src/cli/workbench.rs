@@ -11,7 +11,7 @@ use super::job::search_args::ExploreArgs;
 use super::job::test_args::TestArgs;
 use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
-use crate::workbench::program;
+use crate::workbench::{open_files, program};
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
@@ -39,7 +39,7 @@ pub(super) enum WorkbenchCommand {
 impl WorkbenchCommand {
     pub(super) fn run(self, line: &CommandLine<'_>) -> io::Result<ExitCode> {
         end_as_other_processes();
-        let result = self.dispatch(line);
+        let result = self.dispatch(line).map_err(open_files::explain);
         program::stop();
         program::check().and(result)
     }

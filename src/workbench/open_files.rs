@@ -3,8 +3,10 @@
 //! The usual soft limit is 256 on macOS and 1,024 on Linux. It is raised only if tests may need it, because nodes in real
 //! time inherit it.
 
+use std::io;
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock};
 
+use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Open files outside tests, such as those of reports, signals and workload programs.
@@ -53,13 +55,6 @@ impl Room {
         usage.reserved += count;
         Self { count }
     }
-
-    /// Adds the limit to the text of an error, if the test has too little room even alone.
-    pub(crate) fn explain(&self, error: &str) -> Option<String> {
-        let needed = OUTSIDE_TESTS + self.count;
-        (needed > limit())
-            .then(|| format!("{error}; this test needs about {needed} open files, but {}", describe_limit()))
-    }
 }
 
 impl Drop for Room {
@@ -67,6 +62,15 @@ impl Drop for Room {
         lock(&USAGE).reserved -= self.count;
         RELEASED.notify_all();
     }
+}
+
+/// Adds the limit to an error that it has caused. Such an error has no kind of its own, so only its text shows the cause.
+pub(crate) fn explain(error: io::Error) -> io::Error {
+    let text = error.to_string();
+    if !text.ends_with(&io::Error::from(Errno::MFILE).to_string()) {
+        return error;
+    }
+    io::Error::new(error.kind(), format!("{text}; {}, or use fewer nodes", describe_limit()))
 }
 
 /// Returns a note, once, if a test has waited for room.

@@ -19,7 +19,11 @@ use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::{print, print_note, print_styled, verdict_status};
 use crate::cli::print::text::Text;
 use crate::workbench::bench::{self, Candidate, Report, Settings};
+use crate::workbench::open_files::Room;
 use crate::workbench::processes::Program;
+
+/// The pipes and the log of one node, and those of a profiler.
+const OPEN_FILES: u64 = 16;
 
 pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let settings = args.settings()?;
@@ -42,6 +46,7 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     }
 
     catch_signals()?;
+    let _room = Room::reserve(OPEN_FILES);
     let outcome = bench::run(&candidates, &settings, &Progress::new(total_time))?;
 
     let report = Report { settings: &settings, outcome };

@@ -234,6 +234,7 @@ fn search_and_print(
             coverage.hide_idle_faults();
         }
         text.extend(coverage::lines(&coverage, runner.driver(), data_folder, is_brief));
+        text.extend(output.line.key_of_real_time().map(|key| format!("  {key} turns virtual time off")));
     }
     if output.program.has_race_detector() == Some(false) {
         text.push(coverage::DATA_RACES.to_owned());

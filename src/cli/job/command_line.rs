@@ -21,6 +21,7 @@ use super::{guesses, result_files, short_command};
 use crate::args::missing_equals_sign;
 use crate::cli::print::shell::{program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error, print_note};
+use crate::workbench::traced;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 
 /// A command of this program.
@@ -94,16 +95,15 @@ impl<'a> CommandLine<'a> {
         }
         result_files::revoke_success(|flag| flags.value(flag).map(PathBuf::from))?;
         result_files::protect(flags)?;
-        let subcommand = self.typed.first().and_then(|word| word.to_str()).unwrap_or_default();
         // The released status for a folder that cannot be created is 254 in `grade`, and 255 elsewhere.
-        let error_kind =
-            if subcommand == "grade" { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
+        let is_grade = self.typed.first().is_some_and(|subcommand| subcommand == "grade");
+        let error_kind = if is_grade { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
         result_files::create(flags, error_kind)?;
         self.warn(project.warnings.iter().cloned())?;
         if project.skips_build {
             self.add_gap(Gap::SkippedBuild);
         }
-        project.prepare(subcommand, flags)?;
+        project.prepare(flags)?;
         // A build such as `make clean all` can have removed the folders.
         result_files::create(flags, error_kind)
     }
@@ -151,9 +151,19 @@ impl<'a> CommandLine<'a> {
         gaps
     }
 
-    /// Returns a clause that names the key of the project file which has turned virtual time off, or an empty text.
-    pub(in crate::cli) fn cause_of_real_time(&self) -> String {
-        self.project.cause_of_real_time()
+    /// Names the key of the project file that has turned virtual time off.
+    pub(in crate::cli) fn key_of_real_time(&self) -> Option<String> {
+        self.project.time.key_of_real_time()
+    }
+
+    /// Says how the nodes of this command get virtual time, or why they cannot.
+    pub(super) fn way_to_virtual_time(&self) -> String {
+        if self.flags.has("--bin")
+            && let Err(reason) = traced::check()
+        {
+            return format!("virtual time is not available: {reason}");
+        }
+        self.key_of_real_time().map_or("add --sim".to_owned(), |key| format!("add --sim, or change {key}"))
     }
 
     /// Parses the words of a subcommand that has a workload.

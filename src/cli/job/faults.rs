@@ -77,8 +77,8 @@ pub(in crate::cli) fn check_driver(
 ) -> io::Result<()> {
     match driver {
         Driver::RealTime if settings.search.separation.has_hosts() => Err(invalid(format!(
-            "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time{}: add --sim",
-            line.cause_of_real_time()
+            "--hosts or --isolate, also in a plan, needs virtual time, but this test is in real time: {}",
+            line.way_to_virtual_time()
         ))),
         Driver::Simulated if settings.search.separation.has_hosts() => Err(invalid(
             "--hosts or --isolate, also in a plan, changes sockets, and simulated nodes have none: test a program with \
@@ -98,8 +98,10 @@ fn check_faults(settings: &Settings, driver: Driver, line: &CommandLine<'_>) -> 
     };
 
     Err(invalid(if driver == Driver::RealTime {
-        let cause = line.cause_of_real_time();
-        format!("{fault} needs virtual time, because it acts inside the nodes: add --sim{cause}")
+        format!(
+            "{fault} needs virtual time, because it acts inside the nodes: {}",
+            line.way_to_virtual_time()
+        )
     } else {
         format!("{fault} changes system calls, and simulated nodes make none: test a program with --bin")
     }))

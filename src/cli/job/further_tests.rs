@@ -24,9 +24,10 @@ pub(super) fn gap_of_task(
     let name = flags.only(&["--task"]);
     let Some(task) = task::of(&name)? else { return Ok(failure.outcome.gap_of_last.clone()) };
     let changes = task::changes(&task, &flags.without(&["--plan"]), line)?;
-    let test = name.chain(&changes).with_switch("--sim", true).chain(&flags_of_nodes(program, line));
+    let count = task::test_count(&task, failure.was_virtual());
+    let test = || with_all_seeds(name.chain(&changes), count, program).chain(&flags_of_nodes(program, line));
     // Other seeds of one test do not have the faults of the task's other tests, so `--test-count` does not count.
-    Ok(Gap::of_seeds(1, task::test_count(&task, failure.was_virtual()), || line.command("test", &test)))
+    Ok(Gap::of_seeds(1, count, || line.command("test", &test())))
 }
 
 /// Returns the gap of one run of the plan in `file`, if its failure needs more seeds.
@@ -37,17 +38,17 @@ pub(in crate::cli) fn gap_of_plan(
     line: &CommandLine<'_>,
 ) -> Option<Gap> {
     Gap::of_seeds(1, plan.needed_seeds(), || {
-        let test = with_all_seeds(Flags::default().with("--plan", file), plan, program);
+        let test = with_all_seeds(Flags::default().with("--plan", file), plan.needed_seeds(), program);
         line.command("test", &test.chain(&flags_of_nodes(program, line)))
     })
 }
 
-/// Adds the flag with which a plan runs all seeds that it needs on this system.
-pub(super) fn with_all_seeds(flags: Flags, plan: &Plan, program: &Program<'_>) -> Flags {
+/// Adds the flag with which a task or a plan runs all of its `count` seeds on this system.
+pub(super) fn with_all_seeds(flags: Flags, count: u64, program: &Program<'_>) -> Flags {
     if program.can_be_virtual() {
         flags.with_switch("--sim", true)
     } else {
-        flags.with("--test-count", plan.needed_seeds().to_string())
+        flags.with("--test-count", count.to_string())
     }
 }
 

@@ -14,12 +14,13 @@ use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::Store;
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
-use crate::workbench::program;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::report::origin::of_outcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::world::origin::Extent;
+use crate::workbench::{program, traced};
 
 /// The jobs of `test --last`, with the program of the command line.
 pub(in crate::cli) struct Last<'a> {
@@ -102,6 +103,14 @@ impl Failed {
             exercise.changes = task::changes(&exercise.task, &self.flags, line)?;
         }
         recorded::check(None, Some(&self.test), &job.program, line)?;
+        if job.program.driver() == Driver::Traced && !line.flags.has("--sim") {
+            traced::check().map_err(|reason| {
+                invalid(format!(
+                    "--last: the last failure was in virtual time, which is not available: {reason}; repeat it where it \
+                     occurred, or pass --no-sim"
+                ))
+            })?;
+        }
         job.check(line)?;
 
         // A job that runs recorded flags reads no plan file, so copy the mark of a data race from the outcome.

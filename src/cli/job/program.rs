@@ -77,10 +77,8 @@ impl<'a> Program<'a> {
         }
         match self.driver() {
             Driver::RealTime if self.own.choice == Choice::Planted => {
-                let cause = line.cause_of_real_time();
-                Err(invalid(format!(
-                    "--planted needs virtual time, but this test is in real time{cause}: add --sim"
-                )))
+                let way = line.way_to_virtual_time();
+                Err(invalid(format!("--planted needs virtual time, but this test is in real time: {way}")))
             }
             Driver::RealTime if self.bin.is_none() && program_name() == "maelstrom" => {
                 Err(invalid("--bin is missing: expected the node to test, such as ./node.py"))

@@ -37,8 +37,7 @@ pub(super) fn check(
         return Ok(());
     };
 
-    let Subject { name: nodes, is_built_in, is_virtual: was_virtual, has_random_addresses } =
-        &earlier.subject;
+    let Subject { name: nodes, is_built_in, is_virtual: was_virtual, .. } = &earlier.subject;
     if is_default && !is_built_in {
         let test = match plan {
             Some(plan) => Flags::default().with("--plan", plan),
@@ -65,16 +64,28 @@ pub(super) fn check(
         print_note(&format_args!("the report of this plan is a test of {nodes}"));
     }
     if *was_virtual && !program.is_virtual {
-        let cause = line.cause_of_real_time();
+        let way = line.way_to_virtual_time();
         print_note(&format_args!(
-            "the test of this plan ran in virtual time: add --sim to repeat it exactly{cause}"
+            "the test of this plan ran in virtual time, and repeats exactly only there: {way}"
         ));
     }
-    // Fixed addresses do not repeat a failure that had random ones either.
-    if !earlier.outcome.is_passed() && (*has_random_addresses || program.has_random_addresses()) {
-        line.add_gap_of_pass(Gap::RandomAddresses);
+    if let Some(gap) = gap_of_repetition(earlier, program) {
+        line.add_gap_of_pass(gap);
     }
     Ok(())
+}
+
+/// Returns why a system keeps a failure in virtual time from repeating exactly.
+fn gap_of_repetition(earlier: &RecordedTest, program: &Program<'_>) -> Option<Gap> {
+    if earlier.outcome.is_passed() {
+        None
+    } else if earlier.was_virtual() && !program.can_be_virtual() {
+        Some(Gap::NoVirtualTime)
+    } else {
+        // Fixed addresses do not repeat a failure that had random ones either.
+        (earlier.subject.has_random_addresses || program.has_random_addresses())
+            .then_some(Gap::RandomAddresses)
+    }
 }
 
 /// The program and the flags of a test, as its report records them.

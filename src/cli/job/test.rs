@@ -164,7 +164,9 @@ impl<'a> Job<'a> {
         }
         check_driver(&plan.settings, program.driver(), line)?;
         plan.settings.check().map_err(|error| invalid(error.to_string()))?;
-        program.check(line)
+        program.check(line)?;
+        line.project.time.note_fallback();
+        Ok(())
     }
 
     /// Returns the gaps that each test has, apart from those that only its run shows.
@@ -194,7 +196,7 @@ impl<'a> Job<'a> {
     /// Returns the command that runs all seeds that the plan needs.
     fn command_with_all_seeds(&self, line: &CommandLine<'_>) -> String {
         let flags = self.flags.without(&Role::OneRun.names()).without(&["--seed", "--sim", "--no-sim"]);
-        line.command("test", &with_all_seeds(flags, &self.plan, &self.program))
+        line.command("test", &with_all_seeds(flags, self.plan.needed_seeds(), &self.program))
     }
 
     /// Returns the gaps that the run of a passed test shows.

@@ -163,11 +163,10 @@ fn left_out(job: &Job<'_>, exercise: &Exercise, line: &CommandLine<'_>) -> Optio
         return None;
     }
 
-    let cause = line.cause_of_real_time();
     let remedy = if selects_seeds(&line.flags) || line.flags.has("--plan") || !job.program.can_be_virtual() {
         String::new()
-    } else if !cause.is_empty() {
-        format!("{cause}; `sim = \"auto\"` or --sim runs them all")
+    } else if let Some(key) = line.key_of_real_time() {
+        format!(", `sim = \"auto\"` in place of {key} runs them all")
     } else if line.flags.has("--no-sim") {
         ", --sim in place of --no-sim runs them all".to_owned()
     } else {

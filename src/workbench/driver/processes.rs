@@ -26,6 +26,7 @@ use crate::time::Instant;
 use crate::wire::lines::LineBuffer;
 use crate::workbench::environment::fault::Group;
 use crate::workbench::environment::nemesis::ProcessCommand;
+use crate::workbench::open_files;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 use crate::workbench::tracer::{are_connected, uses_ip};
 use crate::workbench::world::World;
@@ -115,7 +116,7 @@ pub fn run(
     processes.note_starved(world);
     let drained = processes.drain_stderr(world);
 
-    let cut_short = result.and(drained).err().map(|error| error.to_string());
+    let cut_short = result.and(drained).err().map(|error| open_files::explain(error).to_string());
     let mut ending = Ending { cut_short, ..Ending::default() };
     if let Some(failure) = world.failure()
         && let Some(process) = &mut processes.by_node[failure.node]

@@ -65,10 +65,10 @@ impl Subject<'_> {
         originals: Option<&mut Originals>,
         each_turn: impl FnMut(&World, Instant),
     ) -> io::Result<Ending> {
-        let room = self.driver().open_files(world.settings().nodes).map(Room::reserve);
+        let _room = self.driver().open_files(world.settings().nodes).map(Room::reserve);
         let driven = interrupt::run(world, |world| self.drive(world, data, logs, originals, each_turn));
         let ending = match interrupt::signal() {
-            None => with_limit(driven.expect("only a signal prevents the start"), room.as_ref())?,
+            None => driven.expect("only a signal prevents the start")?,
             // The signal can also have ended a node, or its start.
             Some(signal) => Ending { cut_short: Some(interrupted(signal)), ..Ending::default() },
         };
@@ -126,21 +126,6 @@ impl Subject<'_> {
             taken.extend(hints.lock().expect("no thread panicked").take_hints());
         }
         taken
-    }
-}
-
-/// Names the limit of open files in the error of a test for which it is too low.
-fn with_limit(driven: io::Result<Ending>, room: Option<&Room>) -> io::Result<Ending> {
-    let explain = |error: &str| room?.explain(error);
-    match driven {
-        Ok(mut ending) => {
-            ending.cut_short = ending.cut_short.map(|error| explain(&error).unwrap_or(error));
-            Ok(ending)
-        }
-        Err(error) => {
-            let kind = error.kind();
-            Err(explain(&error.to_string()).map_or(error, |text| io::Error::new(kind, text)))
-        }
     }
 }
 

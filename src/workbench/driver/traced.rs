@@ -24,6 +24,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
+use crate::workbench::open_files;
 use crate::workbench::relay::hosts::Hosts;
 #[cfg(feature = "cli")]
 pub(crate) use crate::workbench::tracer::allow_clock_trap;
@@ -163,7 +164,7 @@ pub(crate) fn run_with(
     }
     test.flood.explain_interruption(world);
     let mut ending = test.ending(world);
-    ending.cut_short = result.err().map(|error| error.to_string());
+    ending.cut_short = result.err().map(|error| open_files::explain(error).to_string());
     if test.tracer.uses_hardware_random {
         ending.hints.push(HARDWARE_RANDOM_NOTE.to_owned());
     }

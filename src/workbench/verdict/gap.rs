@@ -62,6 +62,8 @@ pub(crate) enum Gap {
     UnknownSeeds,
     /// A failure or its repetition has run with random memory addresses.
     RandomAddresses,
+    /// A failure in virtual time is repeated on a system without it.
+    NoVirtualTime,
     /// A failure needs more seeds than have run. `command` runs them all.
     FewSeeds {
         ran: u64,
@@ -191,6 +193,7 @@ impl Gap {
             | Self::NoSuccess
             | Self::UnknownSeeds
             | Self::RandomAddresses
+            | Self::NoVirtualTime
             | Self::FewSeeds { .. }
             | Self::Unhandled(_)
             | Self::MissedFault(_)
@@ -270,7 +273,10 @@ impl fmt::Display for Gap {
             Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
             Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
             Self::RandomAddresses => {
-                f.write_str("with random addresses, a failure can pass without a fix; search again")
+                f.write_str("a run had random memory addresses, so it can pass without a fix; search again")
+            }
+            Self::NoVirtualTime => {
+                f.write_str("the failure was in virtual time, so it can pass here without a fix")
             }
             Self::FewSeeds { ran, needed, command } => {
                 write!(f, "only {ran} of {needed}{SEEDS_RAN}{command}")

@@ -14,7 +14,7 @@ use crate::cli::print::terminal::invalid;
 const MEBIBYTES_MAX: usize = 1;
 
 #[derive(Clone)]
-pub(super) struct Entry {
+pub(in crate::cli::job) struct Entry {
     /// The key with hyphens, as in a flag.
     pub(super) key: String,
     pub(super) value: Value,

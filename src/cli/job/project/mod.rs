@@ -45,7 +45,7 @@ pub(super) struct Project {
     pub(super) is_used: bool,
     /// Whether the file alone selects the nodes, a workload program and the store, as it does for the next command.
     pub(super) selects_nodes: bool,
-    time: TimeKey,
+    pub(super) time: TimeKey,
     /// The parser of this program and all entries of the file, for the commands that this one prints.
     all_keys: Option<(Command, Vec<Entry>)>,
 }
@@ -62,14 +62,9 @@ impl Project {
     }
 
     /// Checks that this system can run the program with the settings of the file, and builds it.
-    pub(super) fn prepare(&self, subcommand: &str, flags: &Flags) -> io::Result<()> {
-        self.time.check(subcommand)?;
+    pub(super) fn prepare(&self, flags: &Flags) -> io::Result<()> {
+        self.time.check()?;
         self.build.iter().try_for_each(|build| build.run(flags))
-    }
-
-    /// Returns a clause that names the key which has turned virtual time off, or an empty text.
-    pub(super) fn cause_of_real_time(&self) -> String {
-        self.time.cause()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The key `sim`, which selects virtual or real time.
 
 use std::io;
+use std::sync::Once;
 
 use super::file::{Entry, Value, find};
 use super::place::PROJECT_FILE;
@@ -12,7 +13,7 @@ const AUTO: &str = "auto";
 
 /// What the keys that apply say about the kind of time.
 #[derive(Default)]
-pub(super) enum TimeKey {
+pub(in crate::cli::job) enum TimeKey {
     #[default]
     None,
     /// The program of the file has to run in virtual time.
@@ -37,30 +38,31 @@ impl TimeKey {
         }
     }
 
-    /// Says so if this system has no virtual time, although the key asks for it.
-    pub(super) fn check(&self, subcommand: &str) -> io::Result<()> {
-        match self {
-            // The error of `--sim` would not name the file.
-            Self::Virtual(entry) => traced::check().map_err(|reason| {
-                entry.error(format_args!(
-                    "virtual time is not available: {reason}; set this key to \"{AUTO}\", or use --no-sim"
-                ))
-            }),
-            // A search prints that itself.
-            Self::Fallback if subcommand != "explore" => {
-                traced::check().unwrap_or_else(|reason| print_note(&fallback_note(&reason)));
-                Ok(())
-            }
-            _ => Ok(()),
+    /// Refuses `sim = true` on a system without virtual time. The error of `--sim` would not name the file.
+    pub(super) fn check(&self) -> io::Result<()> {
+        let Self::Virtual(entry) = self else { return Ok(()) };
+        traced::check().map_err(|reason| {
+            entry.error(format_args!(
+                "virtual time is not available: {reason}; set this key to \"{AUTO}\", or use --no-sim"
+            ))
+        })
+    }
+
+    /// Says why `auto` has selected real time, if it has. A further call prints nothing.
+    pub(in crate::cli::job) fn note_fallback(&self) {
+        static NOTE: Once = Once::new();
+
+        if matches!(self, Self::Fallback)
+            && let Err(reason) = traced::check()
+        {
+            NOTE.call_once(|| print_note(&fallback_note(&reason)));
         }
     }
 
-    /// Returns a clause that names the key which has turned virtual time off, or an empty text.
-    pub(super) fn cause(&self) -> String {
-        match self {
-            Self::Real(key) => format!(", because {PROJECT_FILE} has `{key}`"),
-            _ => String::new(),
-        }
+    /// Names the key that has turned virtual time off, with its value and its file.
+    pub(in crate::cli::job) fn key_of_real_time(&self) -> Option<String> {
+        let Self::Real(key) = self else { return None };
+        Some(format!("`{key}` in {PROJECT_FILE}"))
     }
 }
 
