@@ -15,6 +15,8 @@ RUN apt-get update \
 RUN useradd --create-home --shell /bin/bash user \
  && chmod 1777 /home/user \
  && printf '%s\n' 'PS1="container:\W\$ "' > /home/user/.bashrc
+# Docker Desktop can show another owner for a project, and `go build` fails if git refuses its folder.
+RUN git config --system safe.directory '*'
 ENV HOME=/home/user LANG=C.UTF-8
 COPY --from=build /build/target/release/messenger /usr/local/bin/messenger
 COPY --from=build /build/LICENSE /usr/local/share/doc/messenger/LICENSE
