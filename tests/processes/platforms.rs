@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::{
-    Need, imitation, lacks, messenger_path, numbered_folder, repeats_seeds, repository, run_in, run_text,
+    Need, has, imitation, lacks, messenger_path, numbered_folder, repository, run_in, run_text,
 };
 
 /// Runs a line of a shell, in which `$0` is `messenger`, and checks its status. Returns stdout followed by stderr.
@@ -59,7 +59,9 @@ fn a_grade_runs_fewer_tasks_at_once_under_a_low_hard_limit() {
 #[test]
 fn a_test_that_does_not_fit_names_the_limit_of_open_files() {
     let output = run_here(&numbered_folder(), r#"ulimit -n 64 && "$0" test -w echo --node-count 25"#, 255);
-    assert!(output.contains("needs about 148 open files, but the limit of open files is 64"), "{output}");
+    assert!(output.contains("; the limit of open files is 64: raise"), "{output}");
+    let output = run_here(&numbered_folder(), r#"ulimit -n 64 && "$0" test -w echo --bin ./missing"#, 255);
+    assert!(!output.contains("open files"), "{output}");
 }
 
 #[test]
@@ -135,17 +137,42 @@ fn auto_selects_the_time_where_the_command_runs() {
 
 #[test]
 fn the_advice_names_the_key_that_turns_virtual_time_off() {
-    const CAUSE: &str = ", because messenger.toml has `sim = false`";
+    const CAUSE: &str = "`sim = false` in messenger.toml";
 
     let folder = project("false");
     let output = run_in(&folder, SHORT_TASK, 0);
-    assert!(output.contains(CAUSE) && !output.contains("--no-sim runs"), "{output}");
+    assert!(output.contains(CAUSE) && !output.contains("--no-sim"), "{output}");
     for command in
         ["test -w echo --isolate", "test -w echo --nemesis stall", "explore -w echo --nemesis stall"]
     {
         assert!(run_in(&folder, command, 254).contains(CAUSE), "{command}");
     }
     assert!(!run_in(&folder, &format!("{SHORT_TASK} --no-sim"), 0).contains(CAUSE));
+    let search = "explore -w echo --seeds 1 --time-limit 0.2 --rate 200 --node-count 1 --nemesis none";
+    assert!(run_in(&folder, search, 0).contains(CAUSE));
+}
+
+#[test]
+fn a_mac_gets_no_advice_that_needs_virtual_time() {
+    let folder = project("'auto'");
+    let Some(output) = run_on("mac", &folder, r#""$0" test -w echo --nemesis stall"#, 254) else { return };
+    assert!(output.contains("is not available") && !output.contains("--sim"), "{output}");
+
+    // The echo node fails this task.
+    run_in(&folder, "test --task 2 --time-limit 1", 1);
+    let output = run_on("mac", &folder, r#""$0" test --last"#, 254).unwrap();
+    assert!(output.contains("or pass --no-sim") && !output.contains("run in real time"), "{output}");
+
+    fs::write(
+        folder.join("messenger.toml"),
+        format!("bin = {:?}\nargs = ['node', 'unique-ids']", messenger_path()),
+    )
+    .unwrap();
+    for repetition in ["explore --last", "test --last --no-sim"] {
+        let output = run_on("mac", &folder, &format!(r#""$0" {repetition} --strict"#), 2).unwrap();
+        assert!(output.contains("not verified: the failure was in virtual time"), "{output}");
+        assert!(!output.contains(" --sim"), "{output}");
+    }
 }
 
 #[test]
@@ -161,7 +188,7 @@ fn a_mac_gets_a_command_for_all_seeds_that_runs_there() {
 }
 
 const NOTE: &str = "--security-opt seccomp=unconfined";
-const GAP: &str = "not verified: with random addresses, a failure can pass without a fix";
+const GAP: &str = "not verified: a run had random memory addresses";
 
 #[test]
 fn a_container_gets_one_note_about_random_addresses() {
@@ -176,12 +203,12 @@ fn a_container_gets_one_note_about_random_addresses() {
         let output = run_on("container", &folder, &format!(r#""$0" {SHORT_TASK} {flags}"#), 0).unwrap();
         assert!(!output.contains(NOTE), "{output}");
     }
-    assert_eq!(run_in(&folder, SHORT_TASK, 0).contains(NOTE), !repeats_seeds());
+    assert_eq!(run_in(&folder, SHORT_TASK, 0).contains(NOTE), !has(Need::FixedAddresses));
 }
 
 #[test]
 fn a_repetition_has_a_gap_if_either_run_had_random_addresses() {
-    if imitation("container").is_none() || !repeats_seeds() {
+    if imitation("container").is_none() || lacks(Need::FixedAddresses) {
         return;
     }
     for (first, second) in [(false, false), (false, true), (true, false), (true, true)] {

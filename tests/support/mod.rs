@@ -22,7 +22,7 @@ use serde_json::Value;
 
 pub use self::programs::{cargo, example, messenger_path, repository};
 pub use self::sample::{has_all_seeds, sample};
-pub use self::system::{Need, has, imitation, lacks, repeats_seeds, sim};
+pub use self::system::{Need, has, imitation, lacks, sim};
 pub use self::watchdog::watch;
 
 pub const INIT: &str = r#"{"id":0,"src":"c0","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]}}"#;

@@ -6,6 +6,11 @@ use std::sync::LazyLock;
 
 use super::{interpreter, repository, skip};
 
+/// Docker's default profile refuses them.
+static REFUSES_FIXED_ADDRESSES: LazyLock<bool> = LazyLock::new(|| {
+    Command::new("setarch").args(["-R", "true"]).output().is_ok_and(|output| !output.status.success())
+});
+
 /// Something that a Mac lacks.
 #[derive(Clone, Copy)]
 pub enum Need {
@@ -17,6 +22,8 @@ pub enum Need {
     MemoryLimit,
     LargePipes,
     VirtualTime,
+    /// Virtual time in which a seed repeats exactly.
+    FixedAddresses,
 }
 
 impl Need {
@@ -36,6 +43,9 @@ impl Need {
                 has_proc && cfg!(any(target_arch = "x86_64", target_arch = "aarch64")),
                 "virtual time for programs",
             ),
+            Self::FixedAddresses => {
+                (has(Self::VirtualTime) && !*REFUSES_FIXED_ADDRESSES, "seeds that repeat")
+            }
         }
     }
 }
@@ -56,14 +66,6 @@ pub fn lacks(need: Need) -> bool {
 /// The flag for a test of a program in virtual time, if this system has it. A busy machine does not change such a test.
 pub fn sim() -> &'static [&'static str] {
     if has(Need::VirtualTime) { &["--sim"] } else { &[] }
-}
-
-/// Whether a seed repeats exactly. Docker's default profile refuses the fixed addresses that this needs.
-pub fn repeats_seeds() -> bool {
-    static IS_REFUSED: LazyLock<bool> = LazyLock::new(|| {
-        Command::new("setarch").args(["-R", "true"]).output().is_ok_and(|output| !output.status.success())
-    });
-    has(Need::VirtualTime) && !*IS_REFUSED
 }
 
 /// Returns the start of a command that runs as on a `mac` or in a `container`. Skips the test if that is not possible here.

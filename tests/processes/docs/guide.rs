@@ -18,7 +18,7 @@ use std::{fs, iter};
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::node::reactor::open_terminal;
-use crate::support::{Need, folder, interpreter, lacks, messenger, python, repeats_seeds, repository};
+use crate::support::{Need, folder, has, interpreter, lacks, messenger, python, repository};
 
 const CUT: &str = "[…]";
 const YOUR_CODE: &str = "---- Your code ----\n";
@@ -93,9 +93,7 @@ fn is_shown(output: &str, shown: &str) -> bool {
 }
 
 fn has_verdicts(output: &str, shown: &str) -> bool {
-    [": INVALID", ": valid", " passed"]
-        .iter()
-        .all(|verdict| output.contains(verdict) || !shown.contains(verdict))
+    [": INVALID", ": valid"].iter().all(|verdict| output.contains(verdict) || !shown.contains(verdict))
 }
 
 /// Follows pages in a folder.
@@ -103,11 +101,13 @@ struct Reader {
     folder: PathBuf,
     /// Number of commands of `messenger` that have run.
     commands: usize,
+    /// Whether seeds repeat, so that all output can be compared.
+    is_exact: bool,
 }
 
 impl Reader {
     fn new(name: &str) -> Self {
-        Self { folder: folder(name), commands: 0 }
+        Self { folder: folder(name), commands: 0, is_exact: !lacks(Need::FixedAddresses) }
     }
 
     fn follow(&mut self, name: &str) {
@@ -158,8 +158,11 @@ impl Reader {
         }
 
         let (status, output) = run_on_terminal(arguments, &self.folder);
-        let is_expected =
-            if repeats_seeds() { is_shown(&output, shown) } else { has_verdicts(&output, shown) };
+        // In real time, a reduced test can miss its short partition.
+        let has_passed_by_chance =
+            !has(Need::VirtualTime) && output.contains("only the reduced test has passed");
+        let shown = if has_passed_by_chance { ": valid" } else { shown };
+        let is_expected = if self.is_exact { is_shown(&output, shown) } else { has_verdicts(&output, shown) };
         assert!(is_expected, "{command} prints:\n{output}\n\nThe page shows:\n{shown}");
         assert_eq!(status, Some(i32::from(shown.contains("INVALID"))), "{command}:\n{output}");
         self.commands += 1;

@@ -266,11 +266,15 @@ fn a_named_pipe_is_read_to_its_end() {
     assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("{INIT_OK}\n{}\n", echo_ok(1, "1", 1)));
 }
 
+/// Reads only one flag, because macOS adds one of its own after a write.
+pub fn is_blocking(fd: &OwnedFd) -> bool {
+    !fcntl_getfl(fd).unwrap().contains(OFlags::NONBLOCK)
+}
+
 #[test]
 fn the_end_of_stdin_restores_the_flags_of_a_shared_socket() {
     let (ours, theirs) = UnixStream::pair().unwrap();
     let theirs = OwnedFd::from(theirs);
-    let before = fcntl_getfl(&theirs).unwrap();
     let mut child = messenger(&[])
         .stdin(theirs.try_clone().unwrap())
         .stdout(theirs.try_clone().unwrap())
@@ -289,7 +293,7 @@ fn the_end_of_stdin_restores_the_flags_of_a_shared_socket() {
     assert!(fcntl_getfl(&theirs).unwrap().contains(OFlags::NONBLOCK));
     ours.shutdown(std::net::Shutdown::Write).unwrap();
     assert!(child.wait().unwrap().success());
-    assert_eq!(fcntl_getfl(&theirs).unwrap(), before, "the flags were not restored");
+    assert!(is_blocking(&theirs), "the flags were not restored");
 }
 
 #[test]
@@ -297,7 +301,6 @@ fn signals_restore_the_flags_of_a_shared_socket() {
     for signal in ending_signals() {
         let (ours, theirs) = UnixStream::pair().unwrap();
         let theirs = OwnedFd::from(theirs);
-        let before = fcntl_getfl(&theirs).unwrap();
         let mut child = messenger(&[])
             .stdin(theirs.try_clone().unwrap())
             .stdout(theirs.try_clone().unwrap())
@@ -309,7 +312,7 @@ fn signals_restore_the_flags_of_a_shared_socket() {
         BufReader::new(&ours).read_line(&mut String::new()).unwrap();
         kill(child.id(), signal);
         assert_eq!(child.wait().unwrap().code(), Some(0), "{signal}");
-        assert_eq!(fcntl_getfl(&theirs).unwrap(), before, "{signal}");
+        assert!(is_blocking(&theirs), "{signal}");
     }
 }
 
@@ -521,7 +524,9 @@ fn a_full_stderr_does_not_block() {
     }
     assert_eq!(node.request(&echo(1, "1")), echo_ok(1, "1", 1));
     let stderr = node.end();
-    assert!(stderr.len() >= 60_000, "the pipe was not full");
+    // A pipe of macOS grows beyond 16 KiB only for a large write.
+    let full = if cfg!(target_os = "linux") { 60_000 } else { 15_000 };
+    assert!(stderr.len() >= full, "the pipe was not full");
 }
 
 #[test]

@@ -8,9 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use rustix::fs::{OFlags, fcntl_getfl};
-
-use super::reactor::open_terminal;
+use super::reactor::{is_blocking, open_terminal};
 use crate::support::{INIT, INIT_OK, echo, example, kill, messenger, numbered_folder, watch};
 
 const REQUESTS: u64 = 20_000;
@@ -31,10 +29,6 @@ fn start(mut node: Command, output: &OwnedFd) -> Child {
     fs::write(&input, format!("{INIT}\n{requests}")).unwrap();
     let copy = || output.try_clone().unwrap();
     node.stdin(File::open(input).unwrap()).stdout(copy()).stderr(copy()).spawn().unwrap()
-}
-
-fn is_blocking(fd: &OwnedFd) -> bool {
-    !fcntl_getfl(fd).unwrap().contains(OFlags::NONBLOCK)
 }
 
 #[test]
@@ -66,6 +60,25 @@ fn a_signal_ends_a_node_whose_stdout_and_stderr_are_full() {
         thread::sleep(Duration::from_millis(200));
         kill(child.id(), "TERM");
         assert!(child.wait().unwrap().success());
+    }
+}
+
+/// The node reads the second part only if its loop runs. That part does not fit into the pipe of stdin.
+#[test]
+fn a_node_reads_on_while_its_stdout_and_stderr_are_full() {
+    for (_ours, theirs) in outputs() {
+        let copy = || theirs.try_clone().unwrap();
+        let mut node = messenger(&["--log-level", "off"]);
+        let mut child = node.stdin(Stdio::piped()).stdout(copy()).stderr(copy()).spawn().unwrap();
+        let _watchdog = watch(&child);
+
+        // These responses overfill a terminal and a pipe, but stay below the high-water mark.
+        let requests: String = (1..=1_000).map(|id| echo(id, "1") + "\n").collect();
+        let mut stdin = child.stdin.take().unwrap();
+        stdin.write_all(format!("{INIT}\n{requests}").as_bytes()).unwrap();
+        stdin.write_all((" ".repeat(1_000) + "\n").repeat(1_000).as_bytes()).unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
     }
 }
 

@@ -80,7 +80,7 @@ fn a_simulated_test_writes_its_plan_and_ends_by_the_signal() {
 
 #[test]
 fn a_test_of_a_looping_program_prints_only_certain_findings() {
-    let times = if !lacks(Need::VirtualTime) { &["", " --sim"][..] } else { &[""] };
+    let times = if lacks(Need::VirtualTime) { &[""][..] } else { &["", " --sim"] };
     for time in times {
         for (workload, interrupt) in [("echo", terminate as fn(&Node)), ("broadcast", press_ctrl_c)] {
             let Some(folder) = with_node(&format!("{workload}{time}")) else { return };

@@ -4,13 +4,14 @@ use std::process::Command;
 
 use crate::support::{Need, folder, lacks, messenger_path, run_text};
 
-/// A file size limit that allows the report, in blocks of 512 bytes.
-const ROOMY: u32 = 400;
+/// A file size limit that allows the report, in KiB.
+const ROOMY: u32 = 200;
 
-/// Runs `messenger test` with a file size limit in blocks. Returns stdout.
-fn test_with_file_size_limit(blocks: u32, name: &str, args: &[&str]) -> String {
-    let mut command = Command::new("sh");
-    let script = format!("ulimit -c 0; ulimit -f {blocks}; exec \"$@\"");
+/// Runs `messenger test` with a file size limit in KiB. Returns stdout.
+fn test_with_file_size_limit(kibibytes: u32, name: &str, args: &[&str]) -> String {
+    // The unit of `sh` differs between systems.
+    let mut command = Command::new("bash");
+    let script = format!("ulimit -c 0; ulimit -f {kibibytes}; exec \"$@\"");
     command.args(["-c", &script, "sh", messenger_path()]);
     command.args(["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]).args(args);
     command.current_dir(folder(name));
@@ -41,7 +42,7 @@ fn a_node_that_reaches_the_file_size_limit_is_unknown() {
 #[test]
 fn an_own_node_that_reaches_the_file_size_limit_is_unknown() {
     // A new log has 72 KiB. At the default rate, a test of a second can have only reads, which write no log.
-    assert_unknown(&test_with_file_size_limit(128, "own", &["--rate", "100"]));
+    assert_unknown(&test_with_file_size_limit(64, "own", &["--rate", "100"]));
 }
 
 #[test]
