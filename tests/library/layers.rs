@@ -265,11 +265,20 @@ fn only_the_shells_need_unix() {
         "stderr",
         "storage",
         "traced",
+        "unread",
     ];
     let driver = driver.map(|file| format!("workbench::driver::{file}"));
     let bench = ["flamegraph::perf", "process", "usage"].map(|file| format!("workbench::bench::{file}"));
     let shells = [
-        &["cli", "reactor", "store::mark", "workbench::program", "workbench::tracer"].map(str::to_owned),
+        &[
+            "cli",
+            "reactor",
+            "store::mark",
+            "workbench::open_files",
+            "workbench::program",
+            "workbench::tracer",
+        ]
+        .map(str::to_owned),
         &driver[..],
         &bench[..],
     ]

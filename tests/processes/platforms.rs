@@ -139,6 +139,9 @@ fn auto_selects_the_time_where_the_command_runs() {
 fn the_advice_names_the_key_that_turns_virtual_time_off() {
     const CAUSE: &str = "`sim = false` in messenger.toml";
 
+    if lacks(Need::VirtualTime) {
+        return;
+    }
     let folder = project("false");
     let output = run_in(&folder, SHORT_TASK, 0);
     assert!(output.contains(CAUSE) && !output.contains("--no-sim"), "{output}");

@@ -7,7 +7,7 @@ use std::{fs, io};
 use super::output::{Output, Size};
 use super::print::{print_line, print_text};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::faults::check_driver;
+use crate::cli::job::driver::check_driver;
 use crate::cli::job::further_tests::gap_of_plan;
 use crate::cli::job::plan_folder;
 use crate::cli::job::plans::{plan_files, read_plan};

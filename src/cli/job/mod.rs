@@ -1,7 +1,8 @@
 //! Resolves flags, the project file, a task and a plan into jobs. No other module reads the words of a command line.
 
 pub(super) mod command_line;
-pub(super) mod faults;
+pub(super) mod driver;
+mod faults;
 pub(super) mod flag_warnings;
 pub(super) mod flags;
 pub(super) mod further_tests;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
-use super::faults::{self, check_driver};
+use super::driver::check_driver;
 use super::flags::Flags;
 use super::further_tests::{gap_of_plan, gap_of_task};
 use super::nodes::check_fault_nodes;
@@ -14,7 +14,7 @@ use super::project::fallback_note;
 use super::recorded::RecordedTest;
 use super::roles::Role;
 use super::search_args::ExploreArgs;
-use super::{flag_warnings, last, plan_folder, recorded, task};
+use super::{faults, flag_warnings, last, plan_folder, recorded, task};
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;

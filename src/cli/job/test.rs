@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
-use super::faults::check_driver;
+use super::driver::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
 use super::further_tests::with_all_seeds;
 use super::options::describes_test;
