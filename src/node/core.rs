@@ -11,6 +11,7 @@ use super::durability::TurnLog;
 use super::executor::view::View;
 use super::executor::workers::Workers;
 use super::output::writer::MessageWriter;
+use super::pause::Pause;
 use super::spare::Spare;
 use super::timers::TimerEvent;
 use crate::boundary::Boundary;
@@ -23,6 +24,7 @@ use crate::timer::Wheel;
 use crate::wire::envelope::Envelope;
 
 /// The part of a node's state that does not depend on the type of its handler.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Core {
     pub(super) config: Config,
     pub(super) now: Instant,
@@ -44,10 +46,13 @@ pub(super) struct Core {
     pub(super) wheel: Wheel<TimerEvent>,
     /// Whether the timers of a turn start with [`Node::start_timers`](super::Node::start_timers).
     pub(super) holds_timers: bool,
+    pub(super) pause: Pause,
     pub(super) workers: Workers,
     pub(super) is_shut_down: bool,
     /// Whether code of the handler has run in this turn.
     pub(super) has_run_handler: bool,
+    /// Whether a task has used all its rounds in this turn.
+    pub(super) has_endless_task: bool,
     /// A record that a handler of [`at_init`](super::at_init) cannot read, and its number.
     pub(super) bad_record: Option<(u64, BadRecord)>,
     pub(super) retries: Spare<Box<Retries>>,
@@ -75,9 +80,11 @@ impl Core {
             peers: Vec::new(),
             wheel: Wheel::new(),
             holds_timers: false,
+            pause: Pause::new(),
             workers: Workers::new(config.seed),
             is_shut_down: false,
             has_run_handler: false,
+            has_endless_task: false,
             bad_record: None,
 
             retries: Spare::new(),

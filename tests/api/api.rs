@@ -11,6 +11,7 @@ mod config;
 mod drop_order;
 mod endings;
 mod errors;
+mod event_loop;
 mod failures;
 mod handle_state;
 mod manual;

@@ -1,0 +1,152 @@
+//! Reads stdin into one buffer, and passes its lines to the node.
+
+use std::io;
+
+use mio::event::Event;
+use mio::{Interest, Poll};
+use rustix::io::Errno;
+
+use super::fd::Descriptor;
+use super::poller::STDIN;
+use crate::node::{Handler, Node};
+use crate::time::Instant;
+use crate::wire::lines::{LineBuffer, NextLine};
+use crate::wire::out::OutBuffer;
+
+pub(super) struct Input {
+    stdin: Descriptor,
+    pub(super) lines: LineBuffer,
+    state: State,
+    /// The start of the first turn that has had the lines in the buffer.
+    arrived: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// Stdin is empty until the next event.
+    Drained,
+    /// Stdin can have data. After a short read, a pipe is drained.
+    Ready,
+    /// Stdin must be read until a read returns 0 bytes or `EAGAIN`. Perhaps no event follows, because the other end is
+    /// closed or the descriptor is not watched.
+    ReadyToEnd,
+    Ended,
+}
+
+impl Input {
+    pub(super) fn open(poll: &Poll, max_line: usize) -> io::Result<Self> {
+        let stdin = Descriptor::stdin()?;
+        let is_watched = stdin.watch(poll, STDIN, Interest::READABLE)?;
+        // If all writers close a named pipe before it is opened again, only a read reports its end, never the poll.
+        let state = if is_watched && !stdin.is_pipe() { State::Drained } else { State::ReadyToEnd };
+        Ok(Self { stdin, lines: LineBuffer::new(max_line), state, arrived: None })
+    }
+
+    #[inline(always)]
+    pub(super) fn handle_event(&mut self, event: &Event) {
+        if matches!(self.state, State::Drained | State::Ready) {
+            self.state =
+                if event.is_read_closed() || event.is_error() { State::ReadyToEnd } else { State::Ready };
+        }
+    }
+
+    /// Reads once, unless stdin is known to be empty or the buffer still has lines.
+    #[inline(always)]
+    pub(super) fn read(&mut self) -> io::Result<()> {
+        if !self.is_readable() || self.lines.has_lines() {
+            return Ok(());
+        }
+
+        self.arrived = None;
+        let space = self.lines.space();
+        let room = space.len();
+        match self.stdin.read(space) {
+            Ok(0) => self.state = State::Ended,
+            Ok(count) => {
+                self.lines.filled(count);
+                // After a short read, the pipe is empty, and the next byte causes an event: see epoll(7).
+                if count < room && self.state == State::Ready && self.stdin.is_pipe() {
+                    self.state = State::Drained;
+                }
+            }
+            Err(error) => self.handle_error(error)?,
+        }
+        Ok(())
+    }
+
+    /// Reads without an event. The process can have been stopped since the poll.
+    #[inline(never)]
+    pub(super) fn read_again(&mut self) -> io::Result<()> {
+        if self.state == State::Drained {
+            self.state = State::Ready;
+        }
+        self.read()
+    }
+
+    #[cold]
+    fn handle_error(&mut self, error: Errno) -> io::Result<()> {
+        match error {
+            Errno::AGAIN => self.state = State::Drained,
+            Errno::INTR => {}
+            Errno::CONNRESET => self.state = State::Ended,
+            // The terminal was closed.
+            Errno::IO if rustix::termios::isatty(&self.stdin) => self.state = State::Ended,
+            _ => return Err(io::Error::other(format!("stdin cannot be read: {}", io::Error::from(error)))),
+        }
+        Ok(())
+    }
+
+    /// Passes the lines to the node. Returns `false` if the output has reached its high-water mark first.
+    #[inline(always)]
+    pub(super) fn handle_lines<H: Handler>(
+        &mut self,
+        node: &mut Node<H>,
+        now: Instant,
+        out: &mut OutBuffer,
+    ) -> bool {
+        node.set_arrival(*self.arrived.get_or_insert(now));
+        let has_room = node.handle_lines(now, &mut self.lines, out);
+        if self.has_ended() {
+            self.handle_last_line(node, now, out);
+        }
+        has_room
+    }
+
+    #[cold]
+    fn handle_last_line<H: Handler>(&mut self, node: &mut Node<H>, now: Instant, out: &mut OutBuffer) {
+        match self.lines.last_line() {
+            Some(NextLine::Line(line)) => node.handle_line(now, line, out),
+            Some(NextLine::TooLong(length)) => node.handle_too_long(length),
+            None => {}
+        }
+    }
+
+    /// Whether the buffer or stdin can have lines that were not handled.
+    #[inline(always)]
+    pub(super) const fn has_backlog(&self) -> bool {
+        self.lines.has_lines() || self.is_readable()
+    }
+
+    /// Like [`has_backlog`](Self::has_backlog), without the rest of a file, which has not arrived during a pause.
+    #[inline(always)]
+    pub(super) fn has_arrivals(&self) -> bool {
+        self.lines.has_lines() || (self.is_readable() && !self.stdin.is_file())
+    }
+
+    /// Whether there is no complete line, and only an event can bring one.
+    #[inline(always)]
+    pub(super) fn is_waiting(&self) -> bool {
+        self.state == State::Drained && !self.lines.has_lines()
+    }
+
+    /// Whether stdin has ended. That is noticed only after all complete lines were handled.
+    #[inline(always)]
+    pub(super) fn has_ended(&self) -> bool {
+        self.state == State::Ended
+    }
+
+    #[inline(always)]
+    const fn is_readable(&self) -> bool {
+        matches!(self.state, State::Ready | State::ReadyToEnd)
+    }
+}

@@ -1,0 +1,182 @@
+//! An event loop as the documentation of `Node` describes it, with a virtual clock: timers, pauses and busy tasks.
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::io::Read as _;
+use std::task::Poll;
+
+use messenger::node::Node;
+use messenger::wire::lines::LineBuffer;
+use messenger::wire::out::OutBuffer;
+use messenger::{Answer, Config, Context, Duration, Handler, Instant, Request, Result};
+
+/// Their responses need several reads.
+const CALLS: u64 = 500;
+
+#[derive(Default)]
+struct Counts {
+    responses: u64,
+    timeouts: u64,
+    ticks: u64,
+    steps: u64,
+}
+
+impl Handler for Counts {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result {
+        match request.kind() {
+            "call" => {
+                for _ in 0..CALLS {
+                    cx.call("n2", "ping").then(|this: &mut Self, outcome, _| match outcome {
+                        Ok(_) => this.responses += 1,
+                        Err(_) => this.timeouts += 1,
+                    })?;
+                }
+            }
+            "tick" => _ = cx.every(Duration::from_millis(10), |this, _| this.ticks += 1),
+            "work" => cx.spawn(async |node| {
+                loop {
+                    node.state(|this| this.steps += 1);
+                    yield_now().await;
+                }
+            })?,
+            "yield" => cx.wait(request, async |_| {
+                for _ in 0..5 {
+                    yield_now().await;
+                }
+                Ok(Answer::new("yield_ok"))
+            })?,
+            _ => cx.reply(request, "read_ok").field("value", "x".repeat(100_000)).send()?,
+        }
+        Ok(())
+    }
+}
+
+async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+struct EventLoop {
+    node: Node<Counts>,
+    stdin: VecDeque<u8>,
+    lines: LineBuffer,
+    has_lines: bool,
+    now: Instant,
+}
+
+impl EventLoop {
+    /// Returns a node that has handled `init` and these requests.
+    fn new(requests: &[&str]) -> Self {
+        let node = Node::new(Counts::default(), Config::default());
+        let lines = LineBuffer::new(1 << 20);
+        let mut this = Self { node, stdin: VecDeque::new(), lines, has_lines: false, now: Instant::START };
+        this.write("c1", r#""type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]"#);
+        requests.iter().for_each(|kind| this.request(kind));
+        this.turn();
+        this
+    }
+
+    fn write(&mut self, src: &str, fields: &str) {
+        self.stdin.extend(format!("{{\"src\":\"{src}\",\"dest\":\"n1\",\"body\":{{{fields}}}}}\n").bytes());
+    }
+
+    fn request(&mut self, kind: &str) {
+        self.write("c1", &format!(r#""type":"{kind}","msg_id":2"#));
+    }
+
+    fn has_input(&self) -> bool {
+        self.has_lines || !self.stdin.is_empty()
+    }
+
+    /// Runs a turn, which takes a millisecond. Returns its output.
+    fn turn(&mut self) -> String {
+        if !self.has_lines {
+            let count = self.stdin.read(self.lines.space()).unwrap();
+            self.lines.filled(count);
+        }
+        let mut out = OutBuffer::new();
+        self.has_lines = !self.node.handle_lines(self.now, &mut self.lines, &mut out);
+        self.node.handle_timers(self.now, self.has_input(), &mut out);
+        self.now += Duration::from_millis(1);
+        String::from_utf8(out.waiting().to_vec()).unwrap()
+    }
+
+    fn run_until(&mut self, millis: u64) {
+        while self.now < Instant::from_micros(millis * 1_000) {
+            self.turn();
+        }
+    }
+}
+
+/// The calls time out at 1 s. Each pause begins at one of three times before that.
+#[test]
+fn no_waiting_response_times_out_after_a_pause() {
+    let padding = "x".repeat(400);
+    for requests in [&["call"][..], &["call", "tick"]] {
+        for (pause, start) in (0..=3_000).step_by(10).zip([1, 503, 987].into_iter().cycle()) {
+            let mut event_loop = EventLoop::new(requests);
+            event_loop.run_until(start);
+            for id in 1..=CALLS {
+                event_loop.write("n2", &format!(r#""type":"pong","in_reply_to":{id},"value":"{padding}""#));
+            }
+
+            event_loop.now += Duration::from_millis(pause);
+            while event_loop.has_input() {
+                event_loop.turn();
+            }
+            let Counts { responses, timeouts, .. } = *event_loop.node.handler();
+            assert_eq!((responses, timeouts), (CALLS, 0), "a pause of {pause} ms at {start} ms");
+        }
+    }
+}
+
+#[test]
+fn responses_behind_a_full_output_come_before_their_timeouts() {
+    let mut event_loop = EventLoop::new(&["call"]);
+    (0..30).for_each(|_| event_loop.request("read"));
+    event_loop.turn();
+    (1..=CALLS).for_each(|id| event_loop.write("n2", &format!(r#""type":"pong","in_reply_to":{id}"#)));
+
+    event_loop.now += Duration::from_millis(1_200);
+    event_loop.run_until(1_300);
+    assert_eq!(event_loop.node.handler().responses, CALLS);
+}
+
+#[test]
+fn timers_and_timeouts_run_in_a_backlog_that_fills_the_output() {
+    let mut event_loop = EventLoop::new(&["call", "tick"]);
+    event_loop.run_until(950);
+    (0..1_000).for_each(|_| event_loop.request("read"));
+    event_loop.run_until(1_051);
+
+    let Counts { ticks, timeouts, .. } = *event_loop.node.handler();
+    assert!(event_loop.has_input());
+    assert_eq!((ticks, timeouts), (105, CALLS));
+}
+
+#[test]
+fn a_task_that_is_always_ready_gets_one_round_for_each_further_line() {
+    let steps_in_turn = |lines| {
+        let mut event_loop = EventLoop::new(&["work"]);
+        let before = event_loop.node.handler().steps;
+        (0..lines).for_each(|_| event_loop.request("tick"));
+        event_loop.turn();
+        event_loop.node.handler().steps - before
+    };
+    assert_eq!(steps_in_turn(50), steps_in_turn(1) + 49);
+}
+
+#[test]
+fn tasks_that_end_do_not_use_up_the_rounds_of_a_turn() {
+    let mut event_loop = EventLoop::new(&[]);
+    (0..500).for_each(|_| event_loop.request("yield"));
+    let output = event_loop.turn();
+    assert_eq!(output.matches("yield_ok").count(), 500);
+}
