@@ -1,7 +1,6 @@
 //! Error responses and log entries for bad lines, failed handlers and tasks, and abandoned requests.
 
 use std::any::Any;
-use std::fmt;
 
 use log::Level;
 
@@ -15,6 +14,7 @@ use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
 use crate::json::text::excerpt;
 use crate::json::value::Integer;
+use crate::telemetry::log_failure;
 use crate::wire::envelope::{Envelope, SchemaError, UncheckedEnvelope};
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
@@ -178,13 +178,6 @@ impl Core {
 #[cold]
 pub(super) fn log_failed_task(error: &RpcError) {
     warn!("a background task failed: {error}");
-}
-
-/// Logs a failure. A test in this process also gets it if there is no logger.
-fn log_failure(level: Level, text: fmt::Arguments<'_>) {
-    log::log!(level, "{text}");
-    #[cfg(feature = "workbench")]
-    crate::telemetry::capture::copy_failure(level, text);
 }
 
 /// Returns the text of a panic, or that of the earlier panic which it continues.

@@ -97,6 +97,7 @@ impl Broadcast<'_> {
         let Self { core: Core { cluster, writer, .. }, out, body } = self;
         // A node without peers also gets the error.
         if let Some(error) = body.refusal() {
+            writer.log_refusal(error);
             return Err(error.clone());
         }
 

@@ -7,3 +7,10 @@ pub mod metrics;
 #[doc(hidden)]
 pub mod state;
 pub mod trace;
+
+/// Logs a failure. A test in this process also gets it if there is no logger.
+pub(crate) fn log_failure(level: log::Level, text: std::fmt::Arguments<'_>) {
+    log::log!(level, "{text}");
+    #[cfg(feature = "workbench")]
+    capture::copy_failure(level, text);
+}

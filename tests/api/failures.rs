@@ -80,3 +80,31 @@ fn a_test_cluster_prints_nothing_for_a_failed_task() {
     assert!(String::from_utf8(child.stdout).unwrap().contains("1 passed"));
     assert_eq!(String::from_utf8(child.stderr).unwrap(), "");
 }
+
+/// An echo node with wrong echoes, which ignores the errors of this kind of message.
+struct Unsendable(&'static str);
+
+impl Handler for Unsendable {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let body = [1, 2];
+        match self.0 {
+            "call" => _ = cx.call_with("n0", &body).forget(),
+            "field" => _ = cx.call("n0", "read").field("msg_id", 1).forget(),
+            "message" => _ = cx.message_with("n0", &body),
+            "broadcast" => _ = cx.broadcast_with(&body),
+            "quorum" => cx.spawn(async move |node| node.quorum_with(&body).await.map(drop).or(Ok(())))?,
+            _ => cx.spawn(async move |node| node.call_with("n0", &body).await.map(drop).or(Ok(())))?,
+        }
+        cx.reply(request, "echo_ok").field("echo", "wrong").send()
+    }
+}
+
+#[test]
+fn the_first_body_that_cannot_be_sent_is_logged_and_explains_a_failure() {
+    for kind in ["call", "field", "message", "broadcast", "quorum", "awaited"] {
+        let settings = Settings { nodes: 1, workers: 1, ..Settings::default() };
+        let cause = simulate(&Echo, settings, || Unsendable(kind)).unwrap().explain().remove(0);
+        assert!(cause.contains("a message was not sent: error 13 crash: "), "{kind}: {cause}");
+        assert!(!cause.contains(" times"), "{kind}: {cause}");
+    }
+}

@@ -39,7 +39,13 @@ impl<H> Call<'_, H> {
 
     #[cold]
     fn refuse_field(&mut self, reason: &'static str) {
-        self.peer = Err(RpcError::new(ErrorCode::CRASH, reason));
+        self.refuse_body(RpcError::new(ErrorCode::CRASH, reason));
+    }
+
+    #[cold]
+    fn refuse_body(&mut self, error: RpcError) {
+        self.cx.core.writer.log_refusal(&error);
+        self.peer = Err(error);
     }
 
     /// Writes the whole body of a call that was started with an empty type. `write` returns where the type is.
@@ -48,7 +54,7 @@ impl<H> Call<'_, H> {
         write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
     ) -> Self {
         if let Err(error) = self.cx.core.writer.replace_members(self.cx.out, write) {
-            self.peer = Err(error);
+            self.refuse_body(error);
         }
         self
     }
@@ -60,7 +66,7 @@ impl<H> Call<'_, H> {
         write: impl FnOnce(&mut Vec<u8>) -> Result<(), RpcError>,
     ) -> Self {
         if let Err(error) = write(self.body_mut()) {
-            self.peer = Err(error);
+            self.refuse_body(error);
         }
         self
     }
@@ -144,7 +150,7 @@ impl<H> Context<'_, H> {
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
-    /// let id = cx.call("n2", "read").start(|_, outcome, _| println!("{outcome:?}"))?;
+    /// let id = cx.call("n2", "read").start(|_, outcome, _| eprintln!("{outcome:?}"))?;
     /// assert!(cx.cancel_call(id));
     /// # Ok(())
     /// # });
@@ -166,7 +172,7 @@ impl<H> Context<'_, H> {
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// cx.call("n2", "read").field("key", "x").then(|_, outcome, _| match outcome {
-    ///     Ok(reply) => println!("{:?}", reply.body.get("value")),
+    ///     Ok(reply) => eprintln!("{:?}", reply.body.get("value")),
     ///     Err(error) => eprintln!("{error}"),
     /// })?;
     /// # Ok(())

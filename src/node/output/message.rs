@@ -61,7 +61,9 @@ impl<'m> Message<'m> {
 
     #[cold]
     pub(in crate::node) fn refuse_field(&mut self, reason: &'static str) {
-        self.refuse(RpcError::new(ErrorCode::CRASH, reason));
+        let error = RpcError::new(ErrorCode::CRASH, reason);
+        self.writer.log_refusal(&error);
+        self.refuse(error);
     }
 
     /// Makes [`send`](Self::send) return this error.

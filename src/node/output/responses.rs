@@ -131,6 +131,7 @@ impl Core {
     /// Responds to a deferred request with a body, or with the reason why that body cannot be sent.
     fn answer_body(&mut self, deferred: Deferred, body: &NewBody, out: &mut OutBuffer) {
         if let Some(error) = body.refusal() {
+            self.writer.log_refusal(error);
             return self.answer_error(deferred, error, out);
         }
         let message = self.answer(deferred, body.header_kind(), out);

@@ -14,6 +14,7 @@ use crate::node::config::Config;
 use crate::node::request::Request;
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
+use crate::telemetry::log_failure;
 use crate::telemetry::metrics::{Counters, Metrics};
 use crate::telemetry::trace::Trace;
 use crate::time::Instant;
@@ -43,6 +44,7 @@ pub(in crate::node) struct MessageWriter {
     pub(super) draft: Draft,
     pub(in crate::node) open: OpenRequests,
     pub(in crate::node) one_way: OneWayMessages,
+    has_logged_refusal: bool,
 }
 
 /// Number of headers in the cache.
@@ -78,6 +80,7 @@ impl MessageWriter {
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
+            has_logged_refusal: false,
             open: OpenRequests::new(),
             one_way: OneWayMessages::default(),
         }
@@ -198,7 +201,19 @@ impl MessageWriter {
                 line.extend_from_slice(&body.members.0);
                 Ok(start + kind.start..start + kind.end)
             }),
-            BodyKind::Refused(error) => Err(RpcError::clone(error)),
+            BodyKind::Refused(error) => {
+                self.log_refusal(error);
+                Err(RpcError::clone(error))
+            }
+        }
+    }
+
+    /// Logs why a body cannot be sent, if it is the node's first such body. A caller can take the error for a timeout.
+    #[cold]
+    pub(in crate::node) fn log_refusal(&mut self, error: &RpcError) {
+        if !std::mem::replace(&mut self.has_logged_refusal, true) {
+            let text = format_args!("a message was not sent: {error}; further ones are not logged");
+            log_failure(log::Level::Error, text);
         }
     }
 
