@@ -26,6 +26,8 @@ Command = list[str]
 Send = Callable[[bytes, int], bytes]
 # Time in which a node goes to sleep after its last message.
 PAUSE_SECONDS = 0.0002
+# Time between a line and its newline, if they are two writes.
+NEWLINE_SECONDS = 0.00002
 
 
 class Traffic(Protocol):
@@ -45,6 +47,8 @@ class Pace(NamedTuple):
     batch_units: int
     slice_units: int
     slices: int
+    # Whether the newline of each line is a write of its own, as in Maelstrom.
+    splits_lines: bool = False
 
     def batches(self, slice_index: int) -> list[range]:
         starts = range(slice_index * self.slice_units, (slice_index + 1) * self.slice_units, self.batch_units)
@@ -53,6 +57,8 @@ class Pace(NamedTuple):
 
 IN_BATCHES = Pace(batch_units=100, slice_units=1000, slices=41)
 ONE_AT_A_TIME = Pace(batch_units=1, slice_units=30, slices=21)
+IN_TWO_WRITES = ONE_AT_A_TIME._replace(splits_lines=True)
+PACES = {"in batches": IN_BATCHES, "one at a time": ONE_AT_A_TIME, "in two writes": IN_TWO_WRITES}
 
 
 class Exchange(NamedTuple):
@@ -97,11 +103,23 @@ class Node:
     def has_unread_input(self) -> bool:
         return any(fcntl.ioctl(self.stdin, termios.FIONREAD, bytes(4)))
 
-    def replay(self, exchanges: list[Exchange], pauses: bool) -> None:
+    def send_at(self, pace: Pace, lines: bytes, messages: int) -> bytes:
+        """Like `send`, with the pauses and the writes of a pace."""
+        if pace.batch_units == 1:
+            time.sleep(PAUSE_SECONDS)
+        if not pace.splits_lines:
+            return self.send(lines, messages)
+
+        for index, line in enumerate(lines.splitlines()):
+            for part in (b"\n", line) if index > 0 else (line,):
+                self.stdin.write(part)
+                self.stdin.flush()
+                time.sleep(NEWLINE_SECONDS)
+        return self.send(b"\n", messages)
+
+    def replay(self, exchanges: list[Exchange], pace: Pace) -> None:
         for lines, messages, output in exchanges:
-            if pauses:
-                time.sleep(PAUSE_SECONDS)
-            if self.send(lines, messages) != output:
+            if self.send_at(pace, lines, messages) != output:
                 sys.exit(f"{self.name}: the messages differ between two runs")
 
     def cpu_nanos(self) -> int:
@@ -168,7 +186,7 @@ def timed_run(commands: list[Command], init: bytes, scripts: list[Script], pace:
         nodes = [stack.enter_context(running(command, init)) for command in commands]
         for slices in zip(*scripts):
             for node, exchanges in zip(nodes, slices):
-                node.replay(exchanges, pauses=pace.batch_units == 1)
+                node.replay(exchanges, pace)
             time.sleep(PAUSE_SECONDS)
             clocks.append([node.cpu_nanos() for node in nodes])
     return slice_times(clocks)
@@ -205,9 +223,7 @@ def compare_live(commands: list[Command], traffic: Traffic, pace: Pace) -> Resul
     """Like `compare`, without a rehearsal. It suits nodes with threads, whose messages have another order in each run."""
 
     def send(node: Node, exchanges: list[Exchange], lines: bytes, messages: int) -> bytes:
-        if pace.batch_units == 1:
-            time.sleep(PAUSE_SECONDS)
-        output = b"".join(map(canonical, node.send(lines, messages).splitlines()))
+        output = b"".join(map(canonical, node.send_at(pace, lines, messages).splitlines()))
         exchanges.append(Exchange(lines, messages, output))
         return output
 

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::support::messenger_path;
+use crate::support::{example, messenger_path};
 
 /// Runs `perf/maelstrom`. `environment` is for the script.
 fn run(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
@@ -10,6 +10,7 @@ fn run(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
         .args(arguments)
         .env("MAELSTROM", concat!(env!("CARGO_MANIFEST_DIR"), "/data/maelstrom"))
         .env("MESSENGER", messenger_path())
+        .env("ECHO_NODES", format!("{}:{}", messenger_path(), example("typed_echo").get_program().display()))
         .envs(environment.iter().copied())
         .output()
         .unwrap()
@@ -22,10 +23,10 @@ fn verdicts_rates_and_latencies_become_a_table() {
     let all = run(&[], &[]);
     let table = String::from_utf8_lossy(&all.stdout);
     assert_eq!(all.status.code(), Some(0), "{table}{}", String::from_utf8_lossy(&all.stderr));
-    assert_eq!(table.lines().count(), 2 + 18 + 12, "{table}");
+    assert_eq!(table.lines().count(), 2 + 18 + 2 * 12, "{table}");
     let figures = "true | 2 of 3 | 19 | 2.00 | 4.00 | 4.00 | 1.5 | 250 / 391 |";
     assert!(table.lines().skip(2).all(|row| row.ends_with(figures)), "{table}");
-    assert!(table.contains("| echo, rate 50000, 50 clients |"), "{table}");
+    assert!(table.contains("| typed_echo, rate 50000, 50 clients |"), "{table}");
 
     let bad = run(&["exercises"], &[("FAKE_INVALID", "g-set"), ("FAKE_CRASH", "lin-kv")]);
     let table = String::from_utf8_lossy(&bad.stdout);
