@@ -4,7 +4,8 @@
 //!    `dispatch::run_ready_tasks` polls the woken tasks, and then runs their commands, in rounds.
 //! 2. **Waiter.** The first poll of the call's future ([`awaited`]) adds an entry to [`waiters`], and queues a command in
 //!    [`shared`]. A future cannot reach the node itself.
-//! 3. **Command.** `send_awaited` (`call/future.rs`) lets `call/builder.rs` copy the call into the output. `call/attempts.rs`
+//! 3. **Command.** `send_awaited` (`call/future.rs`) passes it to `send_body` (`call/builder.rs`), which copies it into the output.
+//!    `call/attempts.rs`
 //!    adds the pending call, with the waiter as its recipient, and a timeout. The reactor writes the output after the turn.
 //! 4. **Response.** `dispatch` passes it to `handle_reply` (`call/attempts.rs`), which removes the pending call.
 //!    `complete_call` (`call/future.rs`) copies the response into the waiter. A last timeout stores an error there.
