@@ -78,7 +78,9 @@ impl EventLoop {
         let lines = LineBuffer::new(1 << 20);
         let mut this = Self { node, stdin: VecDeque::new(), lines, has_lines: false, now: Instant::START };
         this.write("c1", r#""type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]"#);
-        requests.iter().for_each(|kind| this.request(kind));
+        for kind in requests {
+            this.request(kind);
+        }
         this.turn();
         this
     }
