@@ -96,6 +96,8 @@ fn has_verdicts(output: &str, shown: &str) -> bool {
     [": INVALID", ": valid"].iter().all(|verdict| output.contains(verdict) || !shown.contains(verdict))
 }
 
+const SEARCHES_MAX: usize = 5;
+
 /// Follows pages in a folder.
 struct Reader {
     folder: PathBuf,
@@ -157,7 +159,11 @@ impl Reader {
             return;
         }
 
-        let (status, output) = run_on_terminal(arguments, &self.folder);
+        // As the page says, a search in real time is repeated if its failure does not return.
+        let (status, output) = iter::repeat_with(|| run_on_terminal(arguments, &self.folder))
+            .take(SEARCHES_MAX)
+            .find(|(_, output)| has(Need::VirtualTime) || !output.contains("did not fail again"))
+            .expect("no search has repeated its failure");
         // In real time, a reduced test can miss its short partition.
         let has_passed_by_chance =
             !has(Need::VirtualTime) && output.contains("only the reduced test has passed");
