@@ -51,7 +51,7 @@ pub(super) struct Core {
     pub(super) is_shut_down: bool,
     /// Whether code of the handler has run in this turn.
     pub(super) has_run_handler: bool,
-    /// Whether a task has used all its rounds in this turn.
+    /// Whether a task has used all its rounds in this step of the turn.
     pub(super) has_endless_task: bool,
     /// A record that a handler of [`at_init`](super::at_init) cannot read, and its number.
     pub(super) bad_record: Option<(u64, BadRecord)>,

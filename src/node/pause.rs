@@ -9,38 +9,49 @@ use crate::time::{Duration, Instant};
 /// This much of the time between two turns is usual in a backlog, and is no pause.
 const TURN: Duration = Duration::from_millis(5);
 
+/// A sleep counts as a pause if it ends this near to the next deadline, or later. The process can have been stopped in it.
+const NEAR: Duration = Duration::from_millis(50);
+
 /// Maximum wait after a pause, because the input may never end.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The pause for which timers wait.
 pub(super) struct Pause {
     last_turn: Instant,
-    /// Zero if timers do not wait.
-    length: Duration,
-    end: Instant,
+    /// Whether the last turn has left input. Otherwise the node has slept since.
+    had_input: bool,
+    /// Timers with an earlier deadline have had their wait. So slow turns in a row cannot starve them.
+    start: Instant,
+    wait_end: Instant,
 }
 
 impl Pause {
     pub(super) const fn new() -> Self {
-        Self { last_turn: Instant::START, length: Duration::ZERO, end: Instant::START }
+        Self { last_turn: Instant::START, had_input: false, start: Instant::START, wait_end: Instant::START }
     }
 
-    /// Whether timers wait in the turn at `now`. They do so until no input is left, but no longer than the pause has lasted.
+    /// Records the turn at `now`, with the next deadline `due`.
     ///
-    /// `due` is the next deadline.
+    /// Timers wait until no input is left, but no longer than the pause has lasted.
     #[inline(always)]
-    pub(super) fn holds_timers(&mut self, now: Instant, due: Instant, has_input: bool) -> bool {
-        let length = now - (mem::replace(&mut self.last_turn, now) + TURN);
-        // Slow turns in a row must not extend the wait, and a sleep without a near timer needs none.
-        if has_input && length > self.length * 2 && due <= now + length {
-            (self.length, self.end) = (length, now);
+    pub(super) fn add_turn(&mut self, now: Instant, due: Instant, has_input: bool) {
+        let last_turn = mem::replace(&mut self.last_turn, now);
+        let had_input = mem::replace(&mut self.had_input, has_input);
+        if !has_input {
+            self.wait_end = Instant::START;
+        } else if had_input || due <= now + NEAR {
+            if self.wait_end <= now {
+                self.start = last_turn;
+            }
+            let length = now - (last_turn + TURN);
+            self.wait_end = self.wait_end.max(now + length.min(WAIT_MAX));
         }
+    }
 
-        let holds = has_input && now < self.end + self.length.min(WAIT_MAX);
-        if !holds {
-            self.length = Duration::ZERO;
-        }
-        holds
+    /// Returns the latest deadline whose timers may run in the last turn. `read_clock` returns the time after its lines.
+    pub(super) fn latest_deadline(&self, read_clock: impl FnOnce() -> Instant) -> Instant {
+        let waits = self.last_turn < self.wait_end && read_clock() < self.wait_end;
+        if waits { self.start } else { self.last_turn }
     }
 }
 
@@ -48,43 +59,54 @@ impl Pause {
 mod tests {
     use super::*;
 
-    /// Returns the numbers of the first 12 turns in which timers run, although input is always left.
-    ///
-    /// The times before the turns are milliseconds, and the last one repeats.
-    fn turns_with_timers(gaps: &[u64]) -> Vec<usize> {
-        let (mut pause, mut now) = (Pause::new(), Instant::START);
-        let runs_timers = |&number: &usize| {
-            now += Duration::from_millis(gaps[number.min(gaps.len() - 1)]);
-            !pause.holds_timers(now, now, true)
-        };
-        (0..12).filter(runs_timers).collect()
+    const fn at(millis: u64) -> Instant {
+        Instant::from_micros(millis * 1_000)
     }
 
-    #[test]
-    fn slow_turns_delay_timers_by_one_turn() {
-        assert_eq!(turns_with_timers(&[5]).len(), 12);
-        for gap in [6, 500, 5000] {
-            assert_eq!(turns_with_timers(&[gap]), [1, 3, 5, 7, 9, 11]);
-        }
+    /// Returns the first of these turns in which a timer with this deadline runs, although input is always left.
+    fn first_run(deadline: u64, turns: impl IntoIterator<Item = u64>) -> Option<u64> {
+        let mut pause = Pause::new();
+        turns.into_iter().find(|&now| {
+            pause.add_turn(at(now), at(deadline), true);
+            at(deadline) <= pause.latest_deadline(|| at(now))
+        })
     }
 
     #[test]
     fn timers_wait_as_long_as_the_pause_up_to_a_limit() {
-        assert_eq!(turns_with_timers(&[1005, 200]), [5, 7, 9, 11]);
-        assert_eq!(turns_with_timers(&[60_000, 250]), [8, 10]);
+        assert_eq!(first_run(3, 5..), Some(5));
+        assert_eq!(first_run(1_000, 1_205..), Some(2_405));
+        assert_eq!(first_run(1_000, 60_000..), Some(62_000));
     }
 
     #[test]
-    fn a_much_longer_pause_renews_the_wait() {
-        assert_eq!(turns_with_timers(&[200, 1005, 200]), [6, 8, 10]);
-        assert_eq!(turns_with_timers(&[1500, 60_000, 250])[0], 9);
+    fn only_a_sleep_that_ends_near_a_deadline_is_a_pause() {
+        assert_eq!(first_run(1_000, 949..), Some(1_000));
+        assert_eq!(first_run(1_000, 950..), Some(1_895));
+        // With input that is left, the node has not slept.
+        assert_eq!(first_run(1_000, [1].into_iter().chain(906..)), Some(1_806));
     }
 
     #[test]
-    fn timers_wait_only_for_input_and_only_near_a_deadline() {
-        let second = |number: u64| Instant::from_micros(number * 1_000_000);
-        assert!(Pause::new().holds_timers(second(10), second(11), true));
-        assert!(!Pause::new().holds_timers(second(10), second(11), false));
-        assert!(!Pause::new().holds_timers(second(10), Instant::END, true));
+    fn each_timer_waits_for_the_pause_of_its_deadline() {
+        let turns = || [1, 600].into_iter().chain(1_305..);
+        assert_eq!(first_run(10, turns()), Some(1_305));
+        assert_eq!(first_run(1_000, turns()), Some(2_005));
+    }
+
+    #[test]
+    fn slow_turns_in_a_row_delay_a_timer_by_one_turn() {
+        for gap in [10, 500, 5_000] {
+            assert_eq!(first_run(3 * gap - 1, (1..).map(|turn| turn * gap)), Some(4 * gap));
+        }
+    }
+
+    #[test]
+    fn the_wait_ends_with_the_input_or_with_slow_lines() {
+        let mut pause = Pause::new();
+        pause.add_turn(at(105), at(10), true);
+        assert_eq!([204, 205].map(|now| pause.latest_deadline(|| at(now))), [at(0), at(105)]);
+        pause.add_turn(at(106), at(10), false);
+        assert_eq!(pause.latest_deadline(|| at(106)), at(106));
     }
 }

@@ -6,7 +6,6 @@ use log::debug;
 use mio::Poll;
 use signal_hook::consts::SIGUSR1;
 
-use super::poller::SIGNALS;
 use super::signals::Signals;
 use crate::node::{Handler, Node};
 use crate::time::{Duration, Instant};
@@ -23,12 +22,7 @@ pub(super) struct Ending {
 
 impl Ending {
     pub(super) fn new(poll: &Poll, drain_timeout: Duration) -> io::Result<Self> {
-        Ok(Self {
-            signals: Signals::new(poll, SIGNALS)?,
-            is_stopping: false,
-            deadline: Instant::END,
-            drain_timeout,
-        })
+        Ok(Self { signals: Signals::new(poll)?, is_stopping: false, deadline: Instant::END, drain_timeout })
     }
 
     /// Handles the signals that have arrived. Returns whether one of them asks for a report.

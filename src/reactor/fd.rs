@@ -97,6 +97,10 @@ impl Descriptor {
         self.kind == FileType::Fifo
     }
 
+    pub(super) fn is_device(&self) -> bool {
+        self.kind == FileType::CharacterDevice
+    }
+
     /// Whether this is a file, whose reads and writes never block.
     pub(super) fn is_file(&self) -> bool {
         matches!(self.kind, FileType::RegularFile | FileType::Directory | FileType::BlockDevice)
@@ -114,7 +118,7 @@ impl Descriptor {
         let raw = self.as_fd().as_raw_fd();
         match poll.registry().register(&mut SourceFd(&raw), token, interest) {
             Ok(()) => Ok(true),
-            Err(_) if self.kind == FileType::CharacterDevice => Ok(false),
+            Err(_) if self.is_device() => Ok(false),
             Err(error) => Err(error),
         }
     }

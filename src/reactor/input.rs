@@ -74,10 +74,12 @@ impl Input {
         Ok(())
     }
 
-    /// Reads without an event. The process can have been stopped since the poll.
+    /// Reads without an event, because the process can have been stopped since the poll.
+    ///
+    /// A read of the terminal would stop a process in the background.
     #[inline(never)]
     pub(super) fn read_again(&mut self) -> io::Result<()> {
-        if self.state == State::Drained {
+        if self.state == State::Drained && !self.stdin.is_device() {
             self.state = State::Ready;
         }
         self.read()

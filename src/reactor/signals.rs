@@ -3,11 +3,12 @@
 use std::io;
 use std::time::Instant;
 
-use mio::{Interest, Poll, Token};
+use mio::{Interest, Poll};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGUSR1};
 use signal_hook::low_level;
 
 use super::fatal::{Fatal, SAME_SIGNAL};
+use super::poller::SIGNALS;
 
 /// Passes signals to the poll. If a handler loops, the reactor takes no signal, and a repeated one kills the process.
 pub(super) struct Signals {
@@ -18,14 +19,14 @@ pub(super) struct Signals {
 }
 
 impl Signals {
-    pub(super) fn new(poll: &Poll, token: Token) -> io::Result<Self> {
+    pub(super) fn new(poll: &Poll) -> io::Result<Self> {
         let fatal = Fatal::install(|| {
             let changed = signal_mask("SigIgn:").unwrap_or(0) | signal_mask("SigCgt:").unwrap_or(0);
             ending_signals().into_iter().map(|signal| (signal, changed & bit(signal) == 0)).collect()
         });
 
         let mut queue = signal_hook_mio::v1_0::Signals::new([SIGUSR1].into_iter().chain(ending_signals()))?;
-        poll.registry().register(&mut queue, token, Interest::READABLE)?;
+        poll.registry().register(&mut queue, SIGNALS, Interest::READABLE)?;
         fatal.start();
         Ok(Self { queue, first: None, fatal })
     }

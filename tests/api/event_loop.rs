@@ -139,16 +139,30 @@ fn no_waiting_response_times_out_after_a_pause() {
     }
 }
 
+/// The node sleeps until the requests arrive, and its output is then not read.
 #[test]
 fn responses_behind_a_full_output_come_before_their_timeouts() {
-    let mut event_loop = EventLoop::new(&["call"]);
-    (0..30).for_each(|_| event_loop.request("read"));
-    event_loop.turn();
-    (1..=CALLS).for_each(|id| event_loop.write("n2", &format!(r#""type":"pong","in_reply_to":{id}"#)));
+    for (sleep, pause) in [(0, 1_200), (0, 995), (600, 700), (900, 400), (960, 100)] {
+        let mut event_loop = EventLoop::new(&["call"]);
+        event_loop.now += Duration::from_millis(sleep);
+        (0..30).for_each(|_| event_loop.request("read"));
+        event_loop.turn();
+        (1..=CALLS).for_each(|id| event_loop.write("n2", &format!(r#""type":"pong","in_reply_to":{id}"#)));
 
-    event_loop.now += Duration::from_millis(1_200);
-    event_loop.run_until(1_300);
-    assert_eq!(event_loop.node.handler().responses, CALLS);
+        event_loop.now += Duration::from_millis(pause);
+        event_loop.run_until(1_400);
+        assert_eq!(event_loop.node.handler().responses, CALLS, "{sleep} ms, then {pause} ms");
+    }
+}
+
+#[test]
+fn a_backlog_after_a_sleep_delays_no_timeout() {
+    let mut event_loop = EventLoop::new(&["call"]);
+    event_loop.now += Duration::from_millis(900);
+    (0..1_000).for_each(|_| event_loop.request("read"));
+    event_loop.run_until(1_001);
+    assert!(event_loop.has_input());
+    assert_eq!(event_loop.node.handler().timeouts, CALLS);
 }
 
 #[test]

@@ -91,6 +91,7 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
             "node_can_use_a_service_before_its_response_to_init",
         ],
     ),
+    ("Writing a message to a node", &["a_node_gets_each_line_in_one_read"]),
     ("Start of the nodes", &["the_nodes_of_3e_start_at_different_times_also_in_its_plan"]),
     ("Requests with `--latency`", &["latencies_follow_their_distribution"]),
     ("Under `read-atomic`", &["a_later_append_hides_no_fractured_read"]),
@@ -268,4 +269,16 @@ fn nodes_start_in_the_folder_of_the_test() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
     let log = fs::read_to_string(folder.join("store/latest/node-logs/n0.log")).unwrap();
     assert_eq!(log.lines().next(), folder.to_str());
+}
+
+#[test]
+fn a_node_gets_each_line_in_one_read() {
+    let (folder, messenger) = (crate::support::folder("whole-lines"), messenger_path());
+    let reads = "while dd bs=65536 count=1 of=read && [ -s read ]; do tail -c 1 read >> ends; cat read; done";
+    fs::write(folder.join("node.sh"), format!("{reads} | '{messenger}'\n")).unwrap();
+    let test = "test -w echo --node-count 1 --time-limit 1 --rate 20 --bin sh -- node.sh".split(' ');
+    let output = Command::new(messenger).args(test).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    let ends = fs::read(folder.join("ends")).unwrap();
+    assert!(ends.len() > 1 && ends.iter().all(|&end| end == b'\n'), "{ends:?}");
 }
