@@ -22,12 +22,15 @@ pub(super) struct Pause {
     had_input: bool,
     /// Timers with an earlier deadline have had their wait. So slow turns in a row cannot starve them.
     start: Instant,
+    /// Further pauses can prolong a wait. At this time, its timers run all the same.
+    wait_limit: Instant,
     wait_end: Instant,
 }
 
 impl Pause {
     pub(super) const fn new() -> Self {
-        Self { last_turn: Instant::START, had_input: false, start: Instant::START, wait_end: Instant::START }
+        let never = Instant::START;
+        Self { last_turn: never, had_input: false, start: never, wait_limit: never, wait_end: never }
     }
 
     /// Records the turn at `now`, with the next deadline `due`.
@@ -40,8 +43,9 @@ impl Pause {
         if !has_input {
             self.wait_end = Instant::START;
         } else if had_input || due <= now + NEAR {
-            if self.wait_end <= now {
+            if self.wait_end.min(self.wait_limit) <= now {
                 self.start = last_turn;
+                self.wait_limit = now + WAIT_MAX;
             }
             let length = now - (last_turn + TURN);
             self.wait_end = self.wait_end.max(now + length.min(WAIT_MAX));
@@ -99,6 +103,11 @@ mod tests {
         for gap in [10, 500, 5_000] {
             assert_eq!(first_run(3 * gap - 1, (1..).map(|turn| turn * gap)), Some(4 * gap));
         }
+    }
+
+    #[test]
+    fn further_pauses_do_not_raise_the_limit() {
+        assert_eq!(first_run(1_000, [1, 3_000, 4_900, 6_700, 8_400]), Some(6_700));
     }
 
     #[test]

@@ -157,12 +157,15 @@ fn responses_behind_a_full_output_come_before_their_timeouts() {
 
 #[test]
 fn a_backlog_after_a_sleep_delays_no_timeout() {
-    let mut event_loop = EventLoop::new(&["call"]);
-    event_loop.now += Duration::from_millis(900);
-    (0..1_000).for_each(|_| event_loop.request("read"));
-    event_loop.run_until(1_001);
-    assert!(event_loop.has_input());
-    assert_eq!(event_loop.node.handler().timeouts, CALLS);
+    for first in ["read", "work"] {
+        let mut event_loop = EventLoop::new(&["call"]);
+        event_loop.now += Duration::from_millis(900);
+        event_loop.request(first);
+        (0..1_000).for_each(|_| event_loop.request("read"));
+        event_loop.run_until(1_001);
+        assert!(event_loop.has_input());
+        assert_eq!(event_loop.node.handler().timeouts, CALLS, "{first}");
+    }
 }
 
 #[test]
