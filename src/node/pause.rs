@@ -19,7 +19,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 pub(super) struct Pause {
     last_turn: Instant,
     /// Whether the last turn has left input. Otherwise the node has slept since.
-    had_input: bool,
+    is_busy: bool,
     /// Timers with an earlier deadline have had their wait. So slow turns in a row cannot starve them.
     start: Instant,
     /// Further pauses can prolong a wait. At this time, its timers run all the same.
@@ -30,7 +30,7 @@ pub(super) struct Pause {
 impl Pause {
     pub(super) const fn new() -> Self {
         let never = Instant::START;
-        Self { last_turn: never, had_input: false, start: never, wait_limit: never, wait_end: never }
+        Self { last_turn: never, is_busy: false, start: never, wait_limit: never, wait_end: never }
     }
 
     /// Records the turn at `now`, with the next deadline `due`.
@@ -39,10 +39,10 @@ impl Pause {
     #[inline(always)]
     pub(super) fn add_turn(&mut self, now: Instant, due: Instant, has_input: bool) {
         let last_turn = mem::replace(&mut self.last_turn, now);
-        let had_input = mem::replace(&mut self.had_input, has_input);
+        let was_busy = mem::replace(&mut self.is_busy, has_input);
         if !has_input {
             self.wait_end = Instant::START;
-        } else if had_input || due <= now + NEAR {
+        } else if was_busy || due <= now + NEAR {
             if self.wait_end.min(self.wait_limit) <= now {
                 self.start = last_turn;
                 self.wait_limit = now + WAIT_MAX;
