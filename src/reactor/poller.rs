@@ -24,7 +24,7 @@ pub(super) struct Poller {
 impl Poller {
     pub(super) fn new() -> io::Result<Self> {
         let poll = Poll::new()?;
-        Ok(Self { alarm: Alarm::new(&poll), events: Events::with_capacity(8), poll })
+        Ok(Self { alarm: Alarm::new(&poll, ALARM), events: Events::with_capacity(8), poll })
     }
 
     /// Returns the timeout of a wait that ends at `wake_at`. It is `None` if an event ends the wait in time.
