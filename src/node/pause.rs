@@ -9,7 +9,7 @@ use crate::time::{Duration, Instant};
 /// This much of the time between two turns is usual in a backlog, and is no pause.
 const TURN: Duration = Duration::from_millis(5);
 
-/// A sleep counts as a pause if it ends this near to the next deadline, or later. The process can have been stopped in it.
+/// The process can have been stopped in a sleep that ends this near to the next deadline. If it ends later, it was stopped.
 const NEAR: Duration = Duration::from_millis(50);
 
 /// Maximum wait after a pause, because the input may never end.
@@ -18,6 +18,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The pause for which timers wait.
 pub(super) struct Pause {
     last_turn: Instant,
+    /// The end of the last turn, if the event loop reports it. A slow handler is no stop.
+    pub(super) turn_end: Instant,
     /// Whether the last turn has left input. Otherwise the node has slept since.
     is_busy: bool,
     /// Timers with an earlier deadline have had their wait. So slow turns in a row cannot starve them.
@@ -30,12 +32,20 @@ pub(super) struct Pause {
 impl Pause {
     pub(super) const fn new() -> Self {
         let never = Instant::START;
-        Self { last_turn: never, is_busy: false, start: never, wait_limit: never, wait_end: never }
+        Self {
+            last_turn: never,
+            turn_end: never,
+            is_busy: false,
+            start: never,
+            wait_limit: never,
+            wait_end: never,
+        }
     }
 
     /// Records the turn at `now`, with the next deadline `due`.
     ///
-    /// Timers wait until no input is left, but no longer than the pause has lasted.
+    /// Timers wait until no input is left. In a backlog, pauses follow each other, so the wait is only as long as the pause.
+    /// A stop in a sleep is no part of a backlog, and gets the maximum.
     #[inline(always)]
     pub(super) fn add_turn(&mut self, now: Instant, due: Instant, has_input: bool) {
         let last_turn = mem::replace(&mut self.last_turn, now);
@@ -47,7 +57,8 @@ impl Pause {
                 self.start = last_turn;
                 self.wait_limit = now + WAIT_MAX;
             }
-            let length = now - (last_turn + TURN);
+            let was_stopped = !was_busy && now - due.max(self.turn_end) > NEAR;
+            let length = if was_stopped { WAIT_MAX } else { now - (last_turn + TURN) };
             self.wait_end = self.wait_end.max(now + length.min(WAIT_MAX));
         }
     }
@@ -79,8 +90,22 @@ mod tests {
     #[test]
     fn timers_wait_as_long_as_the_pause_up_to_a_limit() {
         assert_eq!(first_run(3, 5..), Some(5));
-        assert_eq!(first_run(1_000, 1_205..), Some(2_405));
-        assert_eq!(first_run(1_000, 60_000..), Some(62_000));
+        assert_eq!(first_run(1_000, [1].into_iter().chain(1_206..)), Some(2_406));
+        assert_eq!(first_run(1_000, [1].into_iter().chain(60_000..)), Some(62_000));
+    }
+
+    #[test]
+    fn a_stop_in_a_sleep_gets_the_longest_wait() {
+        assert_eq!(first_run(10, 60..), Some(115));
+        assert_eq!(first_run(10, 61..), Some(2_061));
+    }
+
+    #[test]
+    fn a_slow_handler_before_a_sleep_is_no_stop() {
+        let mut pause = Pause::new();
+        pause.turn_end = at(100);
+        pause.add_turn(at(105), at(10), true);
+        assert_eq!(pause.latest_deadline(|| at(205)), at(105));
     }
 
     #[test]
@@ -113,9 +138,9 @@ mod tests {
     #[test]
     fn the_wait_ends_with_the_input_or_with_slow_lines() {
         let mut pause = Pause::new();
-        pause.add_turn(at(105), at(10), true);
+        pause.add_turn(at(105), at(100), true);
         assert_eq!([204, 205].map(|now| pause.latest_deadline(|| at(now))), [at(0), at(105)]);
-        pause.add_turn(at(106), at(10), false);
+        pause.add_turn(at(106), at(100), false);
         assert_eq!(pause.latest_deadline(|| at(106)), at(106));
     }
 }

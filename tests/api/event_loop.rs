@@ -139,6 +139,21 @@ fn no_waiting_response_times_out_after_a_pause() {
     }
 }
 
+/// The requests before the responses take twice as long as the stop.
+#[test]
+fn responses_behind_a_backlog_come_first_after_a_short_stop() {
+    let mut event_loop = EventLoop::new(&["call", "tick"]);
+    event_loop.run_until(850);
+    (0..1_500).for_each(|_| event_loop.request("read"));
+    (1..=CALLS).for_each(|id| event_loop.write("n2", &format!(r#""type":"pong","in_reply_to":{id}"#)));
+
+    event_loop.now += Duration::from_millis(250);
+    event_loop.run_until(1_550);
+    assert!(event_loop.has_input());
+    event_loop.run_until(1_700);
+    assert_eq!(event_loop.node.handler().responses, CALLS);
+}
+
 /// The node sleeps until the requests arrive, and its output is then not read.
 #[test]
 fn responses_behind_a_full_output_come_before_their_timeouts() {

@@ -1,5 +1,6 @@
 //! Builds messages directly in the output.
 
+use std::borrow::Cow;
 use std::mem;
 
 use super::fields::builder;
@@ -59,8 +60,9 @@ impl<'m> Message<'m> {
         self.out.line()
     }
 
+    /// Like [`refuse`](Self::refuse), for a mistake in the program, which is also logged.
     #[cold]
-    pub(in crate::node) fn refuse_field(&mut self, reason: &'static str) {
+    pub(in crate::node) fn refuse_field(&mut self, reason: impl Into<Cow<'static, str>>) {
         let error = RpcError::new(ErrorCode::CRASH, reason);
         self.writer.log_refusal(&error);
         self.refuse(error);
