@@ -97,7 +97,7 @@ impl Descriptor {
         self.kind == FileType::Fifo
     }
 
-    pub(super) fn is_device(&self) -> bool {
+    fn is_device(&self) -> bool {
         self.kind == FileType::CharacterDevice
     }
 

@@ -4,7 +4,7 @@ use std::io;
 
 use mio::event::Event;
 use mio::{Interest, Poll};
-use rustix::io::Errno;
+use rustix::io::{Errno, ioctl_fionread};
 
 use super::fd::Descriptor;
 use super::poller::STDIN;
@@ -74,12 +74,10 @@ impl Input {
         Ok(())
     }
 
-    /// Reads without an event, because the process can have been stopped since the poll.
-    ///
-    /// A read of the terminal would stop a process in the background.
+    /// Looks for input without an event, because the process can have been stopped since the poll.
     #[inline(never)]
     pub(super) fn read_again(&mut self) -> io::Result<()> {
-        if self.state == State::Drained && !self.stdin.is_device() {
+        if self.state == State::Drained && ioctl_fionread(&self.stdin).is_ok_and(|unread| unread > 0) {
             self.state = State::Ready;
         }
         self.read()

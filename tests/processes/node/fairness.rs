@@ -10,14 +10,16 @@ const REQUESTS: usize = 768;
 /// The messages that fill the output once.
 const MESSAGES_PER_TURN: usize = 64;
 
+fn start(chains: usize, micros: u64) -> String {
+    format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"start","count":{chains},"micros":{micros}}}}}"#)
+}
+
 /// Starts a node with this number of endless timers and commands, and sends it all requests at once.
 /// `micros` is the time per request.
 fn busy_node(chains: usize, micros: u64) -> Node {
     let mut node = Node::spawn(&mut example("busy"));
     assert_eq!(node.request(INIT), INIT_OK);
-    let start =
-        format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"start","count":{chains},"micros":{micros}}}}}"#);
-    node.send(&(start + &format!("\n{}", echo(1, "0")).repeat(REQUESTS)));
+    node.send(&(start(chains, micros) + &format!("\n{}", echo(1, "0")).repeat(REQUESTS)));
     node
 }
 
@@ -42,6 +44,25 @@ fn requests_timers_and_commands_share_the_output() {
             .any(|counts| counts["timer"].min(counts["command"]) >= 4 * per_turn);
         assert!(is_fair, "{chains} timers and commands starve");
     }
+}
+
+/// The first turn is a pause. One request arrives during each turn, so each read empties stdin.
+#[test]
+fn timers_do_not_wait_in_a_steady_load_without_a_backlog() {
+    let has_timer_in_each_turn = |_| {
+        let mut node = Node::spawn(&mut example("busy"));
+        assert_eq!(node.request(INIT), INIT_OK);
+        node.send(&[start(1, 600_000), echo(1, "0"), start(0, 50_000)].join("\n"));
+        (0..8).all(|turn| {
+            std::thread::sleep(std::time::Duration::from_millis(20));
+            node.send(&echo(1, "0"));
+            let lines = std::iter::repeat_with(|| node.line());
+            let others: Vec<_> = lines.take_while(|line| !line[..60].contains("response")).collect();
+            turn < 2 || others.iter().any(|line| line[..60].contains("timer"))
+        })
+    };
+    // On a busy machine, two requests can share a turn.
+    assert!((0..5).any(has_timer_in_each_turn));
 }
 
 #[test]
