@@ -9,8 +9,11 @@ use crate::time::{Duration, Instant};
 /// This much of the time between two turns is usual in a backlog, and is no pause.
 const TURN: Duration = Duration::from_millis(5);
 
-/// The process can have been stopped in a sleep that ends this near to the next deadline. If it ends later, it was stopped.
+/// A sleep that ends this near to the next deadline can have been a stop of the process. One that ends later was a stop.
 const NEAR: Duration = Duration::from_millis(50);
+
+/// Minimum wait after a stop in a sleep, which is no part of a backlog.
+const STOP_WAIT: Duration = Duration::from_secs(1);
 
 /// Maximum wait after a pause, because the input may never end.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -18,13 +21,13 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The pause for which timers wait.
 pub(super) struct Pause {
     last_turn: Instant,
-    /// The end of the last turn, if the event loop reports it. A slow handler is no stop.
+    /// The end of the last turn, if the event loop reports it.
     pub(super) turn_end: Instant,
-    /// Whether the last turn has left input. Otherwise the node has slept since.
+    /// Whether the last turn has left input. Otherwise the node has slept since its end.
     is_busy: bool,
     /// Timers with an earlier deadline have had their wait. So slow turns in a row cannot starve them.
     start: Instant,
-    /// Further pauses can prolong a wait. At this time, its timers run all the same.
+    /// Further pauses can prolong a wait. Its timers run at this time at the latest.
     wait_limit: Instant,
     wait_end: Instant,
 }
@@ -44,23 +47,28 @@ impl Pause {
 
     /// Records the turn at `now`, with the next deadline `due`.
     ///
-    /// Timers wait until no input is left. In a backlog, pauses follow each other, so the wait is only as long as the pause.
-    /// A stop in a sleep is no part of a backlog, and gets the maximum.
+    /// Timers wait until no input is left, but only as long as the pause has lasted: in a backlog, pauses follow each other.
     #[inline(always)]
     pub(super) fn add_turn(&mut self, now: Instant, due: Instant, has_input: bool) {
         let last_turn = mem::replace(&mut self.last_turn, now);
         let was_busy = mem::replace(&mut self.is_busy, has_input);
         if !has_input {
             self.wait_end = Instant::START;
-        } else if was_busy || due <= now + NEAR {
-            if self.wait_end.min(self.wait_limit) <= now {
-                self.start = last_turn;
-                self.wait_limit = now + WAIT_MAX;
-            }
-            let was_stopped = !was_busy && now - due.max(self.turn_end) > NEAR;
-            let length = if was_stopped { WAIT_MAX } else { now - (last_turn + TURN) };
-            self.wait_end = self.wait_end.max(now + length.min(WAIT_MAX));
+            return;
         }
+
+        let sleep_start = if was_busy { now } else { self.turn_end.max(last_turn) };
+        let pause_end = if due <= now + NEAR { now } else { sleep_start };
+        let mut wait = pause_end - (last_turn + TURN);
+        if now - due.max(sleep_start) > NEAR {
+            wait = wait.max(STOP_WAIT);
+        }
+
+        if self.wait_end.min(self.wait_limit) <= now {
+            self.start = last_turn;
+            self.wait_limit = now + WAIT_MAX;
+        }
+        self.wait_end = self.wait_end.max(now + wait.min(WAIT_MAX));
     }
 
     /// Returns the latest deadline whose timers may run in the last turn. `read_clock` returns the time after its lines.
@@ -95,17 +103,19 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_in_a_sleep_gets_the_longest_wait() {
+    fn a_short_stop_in_a_sleep_gets_a_longer_wait() {
         assert_eq!(first_run(10, 60..), Some(115));
-        assert_eq!(first_run(10, 61..), Some(2_061));
+        assert_eq!(first_run(10, 61..), Some(1_061));
     }
 
     #[test]
-    fn a_slow_handler_before_a_sleep_is_no_stop() {
-        let mut pause = Pause::new();
-        pause.turn_end = at(100);
-        pause.add_turn(at(105), at(10), true);
-        assert_eq!(pause.latest_deadline(|| at(205)), at(105));
+    fn a_slow_handler_before_a_sleep_is_a_pause_of_its_own_length() {
+        for due in [10, 160] {
+            let mut pause = Pause::new();
+            pause.turn_end = at(105);
+            pause.add_turn(at(105), at(due), true);
+            assert_eq!([204, 205].map(|now| pause.latest_deadline(|| at(now))), [at(0), at(105)]);
+        }
     }
 
     #[test]
