@@ -91,6 +91,7 @@ impl Handler for Unsendable {
             "call" => _ = cx.call_with("n0", &body).forget(),
             "field" => _ = cx.call("n0", "read").field("msg_id", 1).forget(),
             "message" => _ = cx.message_with("n0", &body),
+            "peer" => _ = cx.call("N0", "read").forget(),
             "broadcast" => _ = cx.broadcast_with(&body),
             "quorum" => cx.spawn(async move |node| node.quorum_with(&body).await.map(drop).or(Ok(())))?,
             _ => cx.spawn(async move |node| node.call_with("n0", &body).await.map(drop).or(Ok(())))?,
@@ -107,4 +108,11 @@ fn the_first_body_that_cannot_be_sent_is_logged_and_explains_a_failure() {
         assert!(cause.contains("a message was not sent: error 13 crash: "), "{kind}: {cause}");
         assert!(!cause.contains(" times"), "{kind}: {cause}");
     }
+}
+
+#[test]
+fn a_call_to_an_unknown_node_is_logged() {
+    let settings = Settings { nodes: 1, workers: 1, ..Settings::default() };
+    let lines = simulate(&Echo, settings, || Unsendable("peer")).unwrap().explain().join("\n");
+    assert!(lines.contains("a message was not sent: error 1 ") && lines.contains("\"N0\""), "{lines}");
 }

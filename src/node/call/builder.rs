@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::callbacks::Recipient;
 use super::outcome::{CallError, CallOutcome};
 use crate::json::value::Value;
-use crate::node::context::{Context, no_such_peer};
+use crate::node::context::Context;
 use crate::node::output::fields::{NewBody, builder, write_members};
 use crate::rpc::pending::{CallKey, PeerId};
 use crate::rpc::retry::Policy;
@@ -180,7 +180,7 @@ impl<H> Context<'_, H> {
     /// ```
     pub fn call<'m>(&'m mut self, peer: &str, kind: &str) -> Call<'m, H> {
         let members = self.core.writer.start_call(self.out, peer.as_bytes(), kind);
-        let peer = self.core.writer.peer.ok_or_else(|| no_such_peer(peer));
+        let peer = self.core.writer.peer.ok_or_else(|| self.core.writer.refuse_peer(peer));
         Call { cx: self.reborrow(), peer, policy: None, members }
     }
 
@@ -199,7 +199,7 @@ impl<H> Context<'_, H> {
         let written = self.core.writer.append_body(self.out, body);
         let sent = match (written, self.core.writer.peer) {
             (Ok(()), Some(peer)) => self.start_call(peer, policy, members, Some(callback), is_foreground),
-            (Ok(()), None) => Err(no_such_peer(&String::from_utf8_lossy(peer))),
+            (Ok(()), None) => Err(self.core.writer.refuse_peer(&String::from_utf8_lossy(peer))),
             (Err(error), _) => Err(error),
         };
         sent.map(CallId).map_err(|error| self.refuse_call(Some(callback), error))

@@ -19,7 +19,7 @@ use crate::telemetry::metrics::{Counters, Metrics};
 use crate::telemetry::trace::Trace;
 use crate::time::Instant;
 use crate::wire::envelope::Envelope;
-use crate::wire::error::RpcError;
+use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
 
 /// Writes the first and last bytes of messages, and records them in the metrics and the trace.
@@ -208,7 +208,16 @@ impl MessageWriter {
         }
     }
 
-    /// Logs why a body cannot be sent, if it is the node's first such body. A caller can take the error for a timeout.
+    /// Logs and returns the error for a message to an unknown name.
+    #[cold]
+    pub(in crate::node) fn refuse_peer(&mut self, name: &str) -> RpcError {
+        let text = format!("{name:?} is neither a node of this cluster nor a service");
+        let error = RpcError::new(ErrorCode::NODE_NOT_FOUND, text);
+        self.log_refusal(&error);
+        error
+    }
+
+    /// Logs why a message cannot be sent, if it is the node's first such message. A caller can take the error for a timeout.
     #[cold]
     pub(in crate::node) fn log_refusal(&mut self, error: &RpcError) {
         if !std::mem::replace(&mut self.has_logged_refusal, true) {
