@@ -7,8 +7,6 @@ mod cost;
 mod environment;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod flood;
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
-mod forwards;
 pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;
