@@ -143,7 +143,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let names = Arc::new(names);
     let (index, judgement) = with_lines(
         || progress(args.workload.0),
-        || Judgement::of_file(&histories, args.workload.0, &settings, &names),
+        || Judgement::of_file(&mut histories, args.workload.0, &settings, &names),
     );
     let may_need_flag = has_only_pairs && !args.independent && workload::is_program(args.workload.0);
     if may_need_flag && judgement.verdict != Verdict::Valid && !histories[index].1.is_empty() {

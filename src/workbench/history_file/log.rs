@@ -238,17 +238,18 @@ fn columns(line: u64, text: &str) -> Result<(Members, &str), ReadError> {
 }
 
 /// Refuses further words after the value of an `invoke` or an `ok`, which can be a part of that value. Jepsen writes a tab
-/// before an error.
+/// before an error, which an invocation does not have.
 fn check_rest(line: u64, members: &Members, rest: &str) -> Result<(), ReadError> {
     let [process, kind] = [0, 1].map(|column| members[column].1.as_text().unwrap_or_default());
-    let has_result =
-        ["invoke", "ok"].iter().any(|name| name.eq_ignore_ascii_case(kind.trim_start_matches(':')));
+    let is_kind = |name: &str| name.eq_ignore_ascii_case(kind.trim_start_matches(':'));
     let (space, words) =
         rest.split_at(rest.find(|c: char| !c.is_whitespace() && c != ',').unwrap_or(rest.len()));
-    if words.is_empty() || space.contains('\t') || !has_result || process == "nemesis" {
+    let has_to_end = is_kind("invoke") || (is_kind("ok") && !space.contains('\t'));
+    if words.is_empty() || !has_to_end || process == "nemesis" {
         return Ok(());
     }
-    let expected = "the line to end after its value, such as [key value], or a tab before further text";
+    let remedy = if is_kind("ok") { ", or a tab before further text" } else { "" };
+    let expected = format!("the line to end after its value, such as [key value]{remedy}");
     Err(ReadError::malformed(line, expected, format!("`{}`", excerpt(words.trim_end()))))
 }
 

@@ -45,7 +45,7 @@ fn list_counts(counts: &BTreeMap<impl AsRef<str>, usize>) -> Option<String> {
     (!items.is_empty()).then(|| items.join(", "))
 }
 
-pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, mut source: Source) -> Checked {
+pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, source: Source) -> Checked {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (index, Invocation { operation, interval, outcome, is_probe, .. }) in history.iter().enumerate() {
         if !is_probe && outcome.completion() != Completion::Fail {
@@ -55,21 +55,31 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, mu
         }
     }
 
-    let (mut calls, mut wrong, mut undecided) = (0, Vec::new(), Vec::new());
-    for (key, operations) in groups {
-        let mut group = Group::new(program, history, names);
-        if source == Source::Recording && !wrong.is_empty() {
-            source = Source::InvalidRecording;
-        }
-        match find_order(&operations, &mut group, source) {
-            Order::Found => {}
-            Order::Impossible(stuck) if group.confirm(&stuck).is_some() => wrong.push(group.explain(&stuck)),
-            Order::LimitReached(limit, furthest) if !program.has_ended() => {
-                undecided.push(group.describe_limit(key.as_deref(), limit, furthest, source));
+    let rounds: &[Source] = if source == Source::Recording && groups.len() > 1 {
+        &[Source::FirstRound, source]
+    } else {
+        &[source]
+    };
+    let (mut calls, mut wrong) = (0, Vec::new());
+    let mut undecided = BTreeMap::new();
+    for (round, &source) in rounds.iter().enumerate() {
+        for (key, operations) in &groups {
+            if round > 0 && (!wrong.is_empty() || undecided.remove(key).is_none()) {
+                continue;
             }
-            _ => undecided.push("the workload program has not finished its steps".to_owned()),
+            let mut group = Group::new(program, history, names);
+            match find_order(operations, &mut group, source) {
+                Order::Found => {}
+                Order::Impossible(stuck) if group.confirm(&stuck).is_some() => {
+                    wrong.push(group.explain(&stuck))
+                }
+                Order::LimitReached(limit, furthest) if !program.has_ended() => {
+                    undecided.insert(key, group.describe_limit(key.as_deref(), limit, furthest, source));
+                }
+                _ => _ = undecided.insert(key, "the workload program has not finished its steps".to_owned()),
+            }
+            calls += group.calls;
         }
-        calls += group.calls;
     }
     wrong.sort_by_key(|wrong| history[wrong.operations[0]].interval.completed);
     Checked {
@@ -77,7 +87,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, mu
         skipped: count_unsent(history),
         calls,
         wrong,
-        undecided: undecided.into_iter().collect(),
+        undecided: undecided.into_values().collect(),
         unsent: unsent_types(history),
     }
 }

@@ -135,7 +135,7 @@ impl<'a> Group<'a> {
         let advice = match (source, limit) {
             (Source::Test, _) => ": use more keys, or a smaller state",
             (_, Limit::Memory) => ": let the model keep a smaller state",
-            (Source::InvalidRecording, Limit::Results(_)) => " (the limit is lower after a wrong key)",
+            (Source::FirstRound, Limit::Results(_)) => " (the limit is lower if another key is wrong)",
             _ => "",
         };
         let limit = match limit {

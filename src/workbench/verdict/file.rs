@@ -10,7 +10,7 @@ use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names};
-use crate::workbench::history_file::recorded_error;
+use crate::workbench::history_file::{Ties, recorded_error};
 use crate::workbench::text::format::{counted, list, printable};
 use crate::workbench::text::pattern::pattern;
 use crate::workbench::workload::Workload;
@@ -21,19 +21,25 @@ const LISTED_MAX: usize = 5;
 /// Maximum number of groups of errors. Further errors are only counted.
 const GROUPS_MAX: usize = 1_000;
 
+/// Maximum further checks of a history, for clients with equal times.
+const TIE_CHECKS_MAX: usize = 20;
+
 impl Judgement {
     /// Checks all histories of a file. Returns the index of the first one with the worst verdict, and its judgement.
     ///
     /// The judgement also has what applies to the whole file: writes without any effect, and the recorded errors.
     pub(crate) fn of_file(
-        histories: &[(Option<i64>, Vec<Invocation>)],
+        histories: &mut [(Option<i64>, Vec<Invocation>)],
         workload: &dyn Workload,
         settings: &Settings,
         names: &Arc<Names>,
     ) -> (usize, Self) {
+        let errors = describe_errors(histories.iter().flat_map(|(_, history)| history), names);
+        let check =
+            |history: &[Invocation]| Self::with_names(history, workload, settings, None, Arc::clone(names));
         let (index, mut worst) = histories
-            .iter()
-            .map(|(_, history)| Self::with_names(history, workload, settings, None, Arc::clone(names)))
+            .iter_mut()
+            .map(|(_, history)| Self::with_ties(history, check))
             .enumerate()
             .min_by_key(|(_, judgement)| Reverse(judgement.verdict))
             .expect("a file has at least one history");
@@ -45,8 +51,31 @@ impl Judgement {
             worst.verdict = Verdict::Unknown;
             worst.notes.insert(0, reason);
         }
-        worst.notes.extend(describe_errors(file, names));
+        worst.notes.extend(errors);
         (index, worst)
+    }
+
+    /// Checks a history, and then each order of its [`Ties`]. An order that is not valid replaces the history.
+    fn with_ties(history: &mut Vec<Invocation>, check: impl Fn(&[Invocation]) -> Self) -> Self {
+        let mut judgement = check(history);
+        let mut ties = Ties::of(history);
+        for _ in 0..TIE_CHECKS_MAX {
+            if judgement.verdict != Verdict::Valid || ties.unordered() == 0 {
+                return judgement;
+            }
+            let ordered = ties.order_next(history);
+            let stricter = check(&ordered);
+            if stricter.verdict != Verdict::Valid {
+                (*history, judgement) = (ordered, stricter);
+            }
+        }
+        if judgement.verdict == Verdict::Valid && ties.unordered() > 0 {
+            judgement.notes.push(format!(
+                "for {}, operations with equal times count as concurrent: record more precise times",
+                counted(ties.unordered(), "client")
+            ));
+        }
+        judgement
     }
 }
 

@@ -16,6 +16,46 @@ fn check(args: &[&str], input: &str) -> (Option<i32>, String, String) {
     run_text(messenger(&[&["check", "-w", "lin-kv"], args].concat()), input.as_bytes())
 }
 
+/// Returns the events of one client's operations on a register. Each takes a millisecond, and the next one follows at once.
+fn without_pauses(process: usize, operations: &[(&str, usize)]) -> String {
+    let events = operations.iter().enumerate().flat_map(|(start, (f, value))| {
+        [("invoke", start), ("ok", start + 1)].map(|(kind, millis)| {
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value} :time {millis}000000}}\n")
+        })
+    });
+    events.collect()
+}
+
+#[test]
+fn equal_times_are_concurrent_only_between_clients() {
+    let other = without_pauses(0, &[("write", 7), ("write", 8), ("write", 9)]);
+    for (read, status) in [(1, 1), (2, 0), (7, 0)] {
+        let history = other.clone() + &without_pauses(1, &[("write", 1), ("write", 2), ("read", read)]);
+        // The write of 7 can follow that of 2, because one completes when the other is invoked.
+        assert_eq!(check(&["-"], &history).0, Some(status), "{history}");
+    }
+}
+
+#[test]
+fn a_note_counts_the_clients_with_equal_times_beyond_the_limit() {
+    for (clients, has_note) in [(20, false), (21, true)] {
+        let history: String =
+            (0..clients).map(|process| without_pauses(process, &[("write", 1), ("read", 1)])).collect();
+        let (status, stdout, _) = check(&["-"], &history);
+        assert_eq!(
+            (status, stdout.contains("for 1 client, operations with equal times")),
+            (Some(0), has_note),
+            "{stdout}"
+        );
+    }
+}
+
+#[test]
+fn a_further_column_of_an_invocation_is_refused() {
+    let (status, _, stderr) = check(&["-"], "0\t:invoke\t:write\tx\t1\n0\t:ok\t:write\tx\t1\n");
+    assert!(status == Some(254) && stderr.contains("line 1"), "{stderr}");
+}
+
 #[test]
 fn exit_statuses_are_those_of_jepsen() {
     let (status, stdout, _) = check(&["-"], VALID);

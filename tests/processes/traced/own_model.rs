@@ -242,6 +242,19 @@ fn independent_keys_divide_the_history() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_hard_key_does_not_delay_a_wrong_one() {
+    let list = "{'wrong': 'never read'} if call['request']['type'] == 'get' \
+        else {'state': (call['state'] or []) + [call['request']['value']]}";
+    let adds = |kind| (0..12).map(move |process| format!("{process} :{kind} :add [1 {process}]\n"));
+    let reads = [1, 2].map(|key| format!("0 :invoke :get [{key} nil]\n0 :ok :get [{key} nil]\n"));
+    let history: String = adds("invoke").chain(adds("ok")).chain(reads).collect();
+    let Some(root) = &with_history(list, &history) else { return };
+    let output = run_in(root, &format!("{CHECK} --independent"), 1);
+    assert_has(&output, &["never read", "the limit is lower if another key is wrong"]);
+}
+
+#[test]
 fn only_a_tab_or_a_failure_allows_words_after_a_value() {
     for (end, status) in [(":ok :set 7 8", 254), (":ok :set 7\tretried", 0), (":fail :set 7 no leader", 2)] {
         let Some(root) = &with_history(REGISTER, &format!("0 :invoke :set 7\n0 {end}\n")) else { return };

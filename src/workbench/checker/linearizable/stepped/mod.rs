@@ -35,8 +35,8 @@ pub(crate) enum Source {
     /// A search checks many tests, and its workload can choose smaller keys.
     Test,
     Recording,
-    /// A recording that has a wrong key. That decides the verdict, so its other keys get only the steps of a test.
-    InvalidRecording,
+    /// One of several keys of a recording, with the steps of a test. If any key is wrong, no key needs more.
+    FirstRound,
 }
 
 pub(crate) enum Order {
@@ -57,7 +57,7 @@ pub(crate) enum Limit {
 /// Searches for an order of operations, which are in the order of their requests.
 pub(crate) fn find_order(operations: &[Operation], object: &mut dyn Object, source: Source) -> Order {
     let factor = match source {
-        Source::Test | Source::InvalidRecording => 1,
+        Source::Test | Source::FirstRound => 1,
         Source::Recording => FACTOR_OF_RECORDING + operations.len() / OPERATIONS_PER_FACTOR,
     };
     let search = Budget { states: factor * STATES_MAX, bytes: RESULT_MEBIBYTES_MAX << 20 };
