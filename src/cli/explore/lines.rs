@@ -158,6 +158,8 @@ pub(super) fn no_failure(findings: &Findings) -> String {
     };
     if findings.verdict() == Verdict::Valid {
         format!("no seed failed: {} of {seeds} are valid{}", seeds - unknown, short(", and"))
+    } else if let Some(gap) = findings.endless_messages() {
+        format!("no seed failed, but the result is UNKNOWN: {gap}")
     } else {
         format!(
             "no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown{}",

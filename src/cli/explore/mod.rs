@@ -267,6 +267,11 @@ fn reduce_all(
                 verdict = Verdict::Invalid;
                 reasons.push(reason);
             }
+            Found::Endless { seed, summary } => {
+                print_line(args, &format!("seed {seed}: nodes send without end"))?;
+                summary.map_or(Ok(()), |summary| print_text(args, &summary))?;
+                reasons.extend(findings.endless_messages().map(ToString::to_string));
+            }
             Found::Failure { failure, summary } => {
                 verdict =
                     verdict.max(reduce_and_print(runner, output, &failure, summary, &mut findings.failures)?);
@@ -275,7 +280,9 @@ fn reduce_all(
         }
     }
 
-    if args.keep_going {
+    if findings.failures.count() == 0 && verdict == Verdict::Unknown {
+        print_line(args, &lines::no_failure(findings))?;
+    } else if args.keep_going {
         print_lines(args, &lines::failures(findings))?;
     }
     Ok(Conclusion { verdict, reason: reasons.join("\n") })

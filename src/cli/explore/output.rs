@@ -244,7 +244,7 @@ fn json(seed: &EndedSeed<'_>, gaps: &Gaps) -> serde_json::Value {
         "verdict": tried.verdict.name(),
         "failure": tried.failure.as_ref().map(|failure| &failure.signature),
         "difference": difference,
-        "gaps": gaps,
+        "gaps": gaps.sentences(),
         "report": references.report,
         "settings": {
             "nodes": nodes,

@@ -90,7 +90,7 @@ pub(super) fn run(
         let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
-        findings.gaps.extend(run.results.wrong_refusal.as_ref().map(|gap| gap.in_plan(&name(&file))));
+        findings.gaps.extend(run.results.gaps.iter().map(|gap| gap.in_plan(&name(&file))));
         findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
         output.progress.suspend(|| note_failed_task(&plan, &name(&file)));

@@ -169,7 +169,7 @@ fn task_json(graded: &Graded<'_>) -> Value {
         "reason": graded.reason(),
         "details": graded.details(),
         "lines": graded.lines(),
-        "gaps": graded.gaps,
+        "gaps": graded.gaps.sentences(),
         "note": graded.note(),
         "stderr": graded.stderr(),
         "hint": hint,

@@ -14,7 +14,7 @@ use super::suite::Checked;
 use super::test::Test;
 use crate::cli::interrupt::check_signal;
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::flags::{Flag, Flags, NODE_ARGS, POSITIONAL};
+use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL};
 use crate::cli::job::program::INTERPRETERS;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
@@ -228,9 +228,8 @@ impl Attempt<'_> {
         let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
         graded.seeds.push(seed);
         let command = graded.command.insert(self.shell_command(&graded.task.name, seed, &flags));
-        let as_flag =
-            |gap: &Gap| Flag { name: "--graded-gap".to_owned(), value: Some(gap.to_string().into()) };
-        let mut flags = flags.with("--graded", &*command).chain(&self.gaps.iter().map(as_flag).collect());
+        let mut flags =
+            flags.with("--graded", &*command).with("--graded-gap", serde_json::to_string(&self.gaps)?);
         let all_seeds = self.grader.flags(&graded.task.name).without(&["--seed", "--seeds"]);
         // `--last` does not read the suite, so the report has to describe the other tests.
         if !flags.has("--task")

@@ -9,6 +9,7 @@ use super::options::{JobArgs, OutputArgs, options_in_plan};
 use crate::args::whole_number;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::report::outcome::TaskTests;
+use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::world::plan::Plan;
 
 #[derive(Args)]
@@ -54,9 +55,9 @@ pub(in crate::cli) struct TestArgs {
     /// The command that repeats this test of a grade. The grade also writes the list of tests
     #[arg(long, hide = true)]
     pub(in crate::cli) graded: Option<String>,
-    /// A gap of that grade, for the report
-    #[arg(long, hide = true, requires = "graded")]
-    pub(in crate::cli) graded_gap: Vec<String>,
+    /// The gaps of that grade as JSON, for the report
+    #[arg(long, hide = true, requires = "graded", value_parser = |text: &str| serde_json::from_str::<Gaps>(text))]
+    pub(in crate::cli) graded_gap: Option<Gaps>,
     /// The tests of the task as JSON, for `--last`, if its suite is not that of `--task`
     #[arg(long, hide = true, requires = "graded", value_parser = |text: &str| serde_json::from_str::<TaskTests>(text))]
     pub(super) task_tests: Option<TaskTests>,

@@ -29,7 +29,8 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::combined::Combined;
-use crate::workbench::verdict::gap::{Gap, Gaps, Place};
+use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::Place;
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::world::origin::Extent;
@@ -317,7 +318,7 @@ impl<'a> Runner<'a> {
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(replay.and_then(Replay::gap));
             outcome.gaps.extend(job.gaps(self.line));
-            outcome.gaps.extend(self.args.graded_gap.iter().cloned().map(Gap::Recorded));
+            outcome.gaps.extend(self.args.graded_gap.clone().unwrap_or_default());
             outcome.gaps.extend(job.gaps_of_run(&world));
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
             self.combine(job, number, Combined::of_test(&world, &plan), replay, &mut outcome);

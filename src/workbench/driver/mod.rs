@@ -5,6 +5,8 @@ mod clock;
 mod cost;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod environment;
+#[cfg(unix)]
+mod exchange;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod flood;
 pub(crate) mod hosts;

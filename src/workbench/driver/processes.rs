@@ -14,6 +14,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook_mio::v1_0::Signals;
 
 use super::LINE_MAX;
+use super::exchange::{self, Input, PERIOD, Requests};
 use super::init_hint::{Seen, Written, is_late};
 use super::load::{self, Load};
 pub use super::program::Program;
@@ -23,12 +24,14 @@ use super::stderr::Stderr;
 use super::unread::unread_bytes;
 use crate::reactor::ending_signals;
 use crate::time::Instant;
-use crate::wire::lines::LineBuffer;
+use crate::wire::lines::{LineBuffer, NextLine};
+use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::environment::fault::Group;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::open_files;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 use crate::workbench::tracer::{are_connected, uses_ip};
+use crate::workbench::verdict::endless::STORM_LIMIT;
 use crate::workbench::world::World;
 use crate::workbench::world::waits::Stall;
 
@@ -115,6 +118,7 @@ pub fn run(
     let result = processes.drive(world, &mut each_turn);
     processes.note_starved(world);
     let drained = processes.drain_stderr(world);
+    let result = result.and_then(|()| processes.examine_exchange(world));
 
     let cut_short = result.and(drained).err().map(|error| open_files::explain(error).to_string());
     let mut ending = Ending { cut_short, ..Ending::default() };
@@ -150,6 +154,7 @@ struct Processes<'a> {
     poll: Poll,
     signals: Signals,
     by_node: Vec<Option<Process>>,
+    started: Clock,
 }
 
 impl<'a> Processes<'a> {
@@ -162,14 +167,18 @@ impl<'a> Processes<'a> {
         for node in nodes {
             by_node[node] = Some(Process::start(program, node, &poll)?);
         }
-        Ok(Self { program, poll, signals, by_node })
+        Ok(Self { program, poll, signals, by_node, started: Clock::now() })
+    }
+
+    fn clock(&self) -> impl Fn() -> Instant + use<> {
+        let started = self.started;
+        move || Instant::START + started.elapsed().into()
     }
 
     /// Runs the test to its end. An error ends it early.
     fn drive(&mut self, world: &mut World, each_turn: &mut dyn FnMut(&World, Instant)) -> io::Result<()> {
         let mut events = Events::with_capacity(256);
-        let started = Clock::now();
-        let now = || Instant::START + started.elapsed().into();
+        let now = self.clock();
         let mut checked = Instant::START;
         let mut sockets_checked = Instant::START;
         let mut turned = Instant::START;
@@ -178,17 +187,17 @@ impl<'a> Processes<'a> {
             for command in world.take_commands() {
                 self.handle_command(command, world)?;
             }
-            let is_busy = self.feed(world)?;
+            self.feed(world)?;
 
             let timeout = match world.poll_timeout() {
-                _ if is_busy => Duration::ZERO,
+                _ if self.has_output() => Duration::ZERO,
                 Some(due) => Duration::from(due - now()).min(CHECK_EVERY),
                 None => CHECK_EVERY,
             };
             self.wait(&mut events, timeout)?;
 
             let arrived = now();
-            self.read(world, arrived)?;
+            self.read(world, arrived, None)?;
             // On a busy machine a check can take longer than its interval, so the interval begins at its end.
             if arrived - checked > CHECK_EVERY.into() {
                 self.check(world)?;
@@ -207,6 +216,45 @@ impl<'a> Processes<'a> {
             each_turn(world, now);
         }
         Ok(())
+    }
+
+    /// Finds out whether messages between nodes that have outlasted the test ever end.
+    fn examine_exchange(&mut self, world: &mut World) -> io::Result<()> {
+        let is_quiet =
+            world.journal().servers.sent == 0 || world.network().network.last_due + PERIOD < world.now();
+        if is_quiet || world.failure().is_some() || world.is_abandoned() {
+            return Ok(());
+        }
+
+        world.network().network.skips_latency = true;
+        let mut found = Ok(None);
+        // The test is complete, so a crash does not count.
+        let failure = world
+            .run_after_test(|world| found = exchange::find_endless(|input| self.run_period(world, input)));
+        if let Some((node, evidence)) = found?.filter(|_| failure.is_none() && !world.is_abandoned()) {
+            let reason = format!("nodes send without end: {evidence}");
+            world.waits_mut().flood =
+                Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
+        }
+        Ok(())
+    }
+
+    /// Runs the nodes after the test, for one period.
+    fn run_period(&mut self, world: &mut World, input: Input) -> io::Result<Requests> {
+        let (mut events, mut requests) = (Events::with_capacity(256), Requests::default());
+        let now = self.clock();
+        let end = now() + PERIOD;
+        while now() < end && world.failure().is_none() && !world.is_abandoned() {
+            let mut due = end;
+            if input == Input::Delivered {
+                world.handle_timeout(now());
+                self.feed(world)?;
+                due = due.min(world.poll_timeout().unwrap_or(end));
+            }
+            self.wait(&mut events, if self.has_output() { Duration::ZERO } else { (due - now()).into() })?;
+            self.read(world, now(), Some(&mut requests))?;
+        }
+        Ok(requests)
     }
 
     /// Injects or ends a fault of a process.
@@ -236,14 +284,14 @@ impl<'a> Processes<'a> {
         }
     }
 
-    /// Writes the nodes' input. Returns whether there may be output to read.
-    fn feed(&mut self, world: &mut World) -> io::Result<bool> {
-        let mut is_busy = false;
-        for process in self.by_node.iter_mut().flatten() {
-            process.feed(world, &self.poll)?;
-            is_busy |= process.stdout_ready || process.stderr_ready;
-        }
-        Ok(is_busy)
+    /// Writes the nodes' input.
+    fn feed(&mut self, world: &mut World) -> io::Result<()> {
+        self.by_node.iter_mut().flatten().try_for_each(|process| process.feed(world, &self.poll))
+    }
+
+    /// Whether there may be output to read.
+    fn has_output(&self) -> bool {
+        self.by_node.iter().flatten().any(|process| process.stdout_ready || process.stderr_ready)
     }
 
     /// Waits for events, and handles them.
@@ -286,10 +334,15 @@ impl<'a> Processes<'a> {
         Ok(())
     }
 
-    fn read(&mut self, world: &mut World, arrived: Instant) -> io::Result<()> {
+    fn read(
+        &mut self,
+        world: &mut World,
+        arrived: Instant,
+        mut after_test: Option<&mut Requests>,
+    ) -> io::Result<()> {
         for process in self.by_node.iter_mut().flatten() {
             process.read_stderr(world, arrived)?;
-            process.read_stdout(world, arrived)?;
+            process.read_stdout(world, arrived, after_test.as_deref_mut())?;
         }
         Ok(())
     }
@@ -448,9 +501,14 @@ impl Process {
         Ok(())
     }
 
-    fn read_stdout(&mut self, world: &mut World, now: Instant) -> io::Result<()> {
+    fn read_stdout(
+        &mut self,
+        world: &mut World,
+        now: Instant,
+        mut after_test: Option<&mut Requests>,
+    ) -> io::Result<()> {
         for _ in 0..READS_MAX {
-            if !self.stdout_ready || world.is_over() {
+            if !self.stdout_ready || (world.is_over() && after_test.is_none()) {
                 return Ok(());
             }
 
@@ -468,6 +526,9 @@ impl Process {
                     self.lines.filled(count);
                     self.stdout_ready = count == room || self.is_ending;
                     for line in self.lines.lines() {
+                        if let (Some(requests), NextLine::Line(line)) = (&mut after_test, &line) {
+                            requests.add(self.node, line.bytes());
+                        }
                         world.handle_line(now, self.node, line);
                     }
                 }

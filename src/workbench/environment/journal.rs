@@ -117,7 +117,7 @@ impl Journal {
     }
 
     /// Returns a journal that keeps and logs nothing, and continues the numbers of this one.
-    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    #[cfg(unix)]
     pub(crate) fn without_record(&self) -> Self {
         Self { clients: self.clients, servers: self.servers, ..Self::new(0, 0, Logging::default()) }
     }

@@ -50,6 +50,13 @@ pub struct Window {
     pub(crate) disks: Vec<(usize, DiskEffect)>,
 }
 
+impl Window {
+    /// Whether the fault has done anything. A kill is an effect, also if the node loses no data.
+    pub(crate) const fn has_effect(&self) -> bool {
+        self.effect > 0 || self.fault.kills()
+    }
+}
+
 /// What a power loss did to a data folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DiskEffect {

@@ -19,8 +19,6 @@ pub(super) enum Signature<'a> {
     NeverServed,
     /// Each operation of this kind failed with error 10.
     Unsupported(&'a str),
-    /// No final operation of this kind succeeded on a node.
-    Unread(&'a str),
     /// The checker found wrong results, and the nodes sent each other no message.
     Isolated,
     /// The first anomaly that the checker found.
@@ -42,10 +40,10 @@ impl<'a> Signature<'a> {
         if results.verdict != Verdict::Invalid {
             return None;
         }
-        results.reasons.iter().find_map(|reason| Self::from_reason(reason, results))
+        Self::from_reason(results.main_reason()?, results)
     }
 
-    /// Returns `None` for a reason that is a limit of the test or of its checker.
+    /// Returns `None` for a reason that makes no test invalid.
     fn from_reason(reason: &'a Reason, results: &'a Results) -> Option<Self> {
         Some(match reason {
             Reason::Ended(_) => Self::Failure(&results.failure.as_ref()?.kind),
@@ -54,12 +52,12 @@ impl<'a> Signature<'a> {
             Reason::NoRecovery if results.has_served => Self::Stuck,
             Reason::NoRecovery => Self::NeverServed,
             Reason::Unsupported(kind) => Self::Unsupported(kind),
-            Reason::Unread(kind) => Self::Unread(kind),
             Reason::Anomaly => Self::from_finding(results),
             Reason::NoSuccess(kind) => Self::NoSuccess(kind),
             Reason::Unavailable => Self::Unavailable,
             Reason::Unmet(requirement, _) => Self::Unmet(*requirement),
             Reason::Undecided
+            | Reason::Unread(_)
             | Reason::UnreadKeys(_)
             | Reason::NothingChecked
             | Reason::NotObserved(_)
@@ -91,7 +89,6 @@ impl fmt::Display for Signature<'_> {
             Self::NeverServed => f.write_str("no request was served"),
             Self::Stuck => f.write_str("no recovery"),
             Self::Unsupported(operation) => write!(f, "{operation} is not supported"),
-            Self::Unread(operation) => write!(f, "no final {operation} succeeded on a node"),
             Self::Isolated => f.write_str("no messages between nodes"),
             Self::Anomaly(name) => write!(f, "anomaly: {name}"),
             Self::MissingValues => f.write_str("missing values"),

@@ -96,7 +96,7 @@ pub(crate) struct Outcome {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,
     /// The reasons why a passed test shows little.
-    #[serde(skip_serializing_if = "Gaps::is_empty")]
+    #[serde(flatten, skip_serializing_if = "Gaps::is_empty")]
     pub(crate) gaps: Gaps,
     /// The tests of the task, if this failure is one of several, and its suite is not that of `test --task`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -210,7 +210,7 @@ impl Outcome {
         let calls = report.calls();
         let mut gaps = Gaps::default();
         if verdict == Status::Valid {
-            gaps.extend(results.wrong_refusal.clone());
+            gaps.extend(results.gaps.iter().cloned());
         }
 
         Self {

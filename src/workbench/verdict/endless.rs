@@ -1,11 +1,14 @@
-//! Finds the request that never ended. It is the wrong operation after a limit, or of an unresponsive node.
+//! The results of nodes that send without end, and the request that never ended.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::calls::CallIndex;
 use super::calls::body::content;
-use super::{Reason, Results};
+use super::gap::Gap;
+use super::{Reason, Results, hops};
+#[cfg(unix)]
+use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::{Invocation, Outcome};
@@ -18,19 +21,55 @@ pub(crate) const COST_LIMIT: &str = "messages before a response";
 pub(crate) const STORM_LIMIT: &str = "messages at one instant";
 pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
 
+/// A node can have a deadline of its own. Few are shorter than this.
+#[cfg(unix)]
+pub(crate) const DEADLINE_MIN: Duration = Duration::from_millis(100);
+
+/// Returns the next step for nodes of this workload that send without end.
+pub(super) fn advice(workload: &str) -> &'static str {
+    match workload {
+        "broadcast" => "forward a value only if it is new to the node",
+        _ => "look for a message that always causes another one",
+    }
+}
+
 impl Results {
-    /// Adds a flood that has not ended the test. It makes a complete test unknown, and never hides an invalid one.
-    pub(super) fn add_flood(&mut self, world: &World, flood: &Failure) {
-        if self.verdict == Verdict::Invalid || world.is_abandoned() {
+    /// Adds the hops of a flood, and a flood that has not ended the test.
+    ///
+    /// That makes a complete test unknown, and never hides an invalid one. In real time, it is a gap.
+    pub(super) fn add_flood(&mut self, world: &World) {
+        let flood = world.waits().flood.as_ref();
+        if world.failure().or(flood).is_some_and(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT)) {
+            self.hops = hops::describe(world.journal(), &self.names);
+        }
+        let Some(flood) = flood else { return };
+
+        let is_real_time = world.waits().is_real_time;
+        if is_real_time && self.verdict == Verdict::Valid {
+            self.gaps.push(Gap::Endless(format!("{}; {}", flood.reason, advice(self.workload))));
+        } else if is_real_time || self.verdict == Verdict::Invalid || world.is_abandoned() {
             self.flood = Some(flood.reason.clone());
         } else {
             self.failure = Some(flood.clone());
-            self.reasons.insert(0, Reason::Ended(flood.verdict));
-            self.verdict = flood.verdict;
+            self.add_first_reason(Reason::Ended(flood.verdict));
         }
-        if self.verdict != Verdict::Invalid {
+        if self.verdict != Verdict::Invalid && !is_real_time {
             self.endless = self.busiest_open_operation(world, Some(flood));
         }
+    }
+
+    /// Whether the test has ended because each message causes another one.
+    pub(super) fn has_endless_messages(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT))
+    }
+
+    /// Returns the gap of a search, if the nodes of its seed have sent without end.
+    pub(crate) fn endless_gap(&self, seed: u64) -> Option<Gap> {
+        let is_limit =
+            |failure: &Failure| matches!(failure.kind, FailureKind::Limit(STORM_LIMIT | LOOP_LIMIT));
+        let is_endless = self.failure.as_ref().is_some_and(is_limit)
+            || self.gaps.iter().any(|gap| matches!(gap, Gap::Endless(_)));
+        is_endless.then(|| Gap::of_endless(seed, self.workload))
     }
 
     /// Finds the open operation that caused the most messages. Advises real time if that can help it to end.

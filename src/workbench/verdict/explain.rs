@@ -35,7 +35,7 @@ impl Results {
         if main.is_some() && writer.lines.first(Kind::Finding).is_none() {
             writer.lines.make_first_main();
         }
-        writer.lines.add(Kind::Note, self.flood.iter().chain(&self.logged.dropped));
+        writer.last_notes();
         writer.lines
     }
 
@@ -49,7 +49,7 @@ impl Results {
         writer.lines.add(Kind::Detail, &self.notes);
         writer.errors();
         writer.lines.add(Kind::Error, &self.logged.others);
-        writer.lines.add(Kind::Note, self.flood.iter().chain(&self.logged.dropped));
+        writer.last_notes();
         writer.lines
     }
 
@@ -214,6 +214,15 @@ impl Writer<'_> {
         self.lines.add(Kind::Detail, results.observations());
     }
 
+    fn last_notes(&mut self) {
+        let Results { flood, hops, failure, logged, .. } = self.results;
+        self.lines.add(Kind::Note, flood);
+        if failure.is_none() {
+            self.lines.add(Kind::Note, hops.iter().map(|hop| format!("endless messages: {hop}")));
+        }
+        self.lines.add(Kind::Note, &logged.dropped);
+    }
+
     fn logged(&mut self) {
         let kind = if self.results.is_exception_main() { Kind::Mistake } else { Kind::Logged };
         let kind = short_if(self.is_main_reason(|reason| !matches!(reason, Reason::Unsupported(_))), kind);
@@ -274,6 +283,7 @@ impl Writer<'_> {
         let start = format!("n{node} ended the test after {}: ", Seconds(*at));
         self.lines.0.push(Line::new(kind, format!("{start}{reason}")).short_from(start.len()));
         self.lines.add(kind, line.iter().map(|line| format!("the line: {line}")));
+        self.lines.add(kind, &self.results.hops);
         if self.results.breaches.is_empty() {
             self.debugger();
         }

@@ -1,10 +1,12 @@
 //! The reasons why a pass shows little. They are found before a report is written, and each output prints them.
 
-use std::{fmt, mem};
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::endless::advice;
 use super::evidence::NEVER_OBSERVED;
+use super::gap_kind::{GapKind, Place};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
@@ -18,18 +20,19 @@ use crate::workbench::world::{Closing, ToClosed, World};
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
-/// The first words of gaps, which identify them in a file.
+/// The first words of gaps. They identify the gaps in the files of earlier versions.
 const WRONG_REFUSAL: &str = "wrong refusal: ";
 const LATE_RESPONSE: &str = "late response: ";
 const NEVER_HANDLED: &str = "never handled: ";
 const NEVER_INJECTED: &str = "never injected: ";
 const UNDECIDED: &str = "undecided: ";
 const ENDLESS: &str = "endless messages: ";
+const EXCEPTION: &str = "exception: ";
 
 /// The words that identify [`Gap::FewSeeds`] in a file.
 const SEEDS_RAN: &str = " seeds ran; run them all with: ";
 
-/// A reason why a wrong node could have passed. A file has only its sentence, as earlier versions expect.
+/// A reason why a wrong node could have passed. It is stored as its sentence, and [`Gaps`] add its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(from = "String", into = "String")]
 pub(crate) enum Gap {
@@ -86,36 +89,12 @@ pub(crate) enum Gap {
     MissedFault(Fault),
     /// The description of a seed that the checker could not decide.
     Undecided(String),
-    /// The description of a seed in which nodes sent without end.
+    /// The description of nodes that sent without end.
     Endless(String),
-    /// The sentence of a gap that another process has found.
-    Recorded(String),
-}
-
-/// When a task with several tests has a gap.
-#[derive(Clone, Copy)]
-enum Rule {
-    /// One test without the gap has covered what the others lack.
-    AllTests,
-    /// The gap is something that a node did. The first test that shows it stands for all.
-    AnyTest,
-}
-
-/// Where a command prints a gap.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// The heading on a terminal implies it. In a pipe, it follows the tests.
-    Heading,
-    /// With the test that has shown it. Maelstrom's last line stays, because scripts read it.
-    Test,
-    /// With that test, in place of Maelstrom's last line.
-    LastLine,
-    /// Once, after the last test of a task.
-    AfterTests,
-    /// After the tests, and in the row of a submission.
-    Submission,
-    /// In the last line of a task.
-    Conclusion,
+    /// The description of an exception in a handler.
+    Exception(String),
+    /// The kind and the sentence of a gap from a file or another process.
+    Recorded(GapKind, String),
 }
 
 impl Gap {
@@ -166,51 +145,52 @@ impl Gap {
     }
 
     /// Returns the gap of a seed that ended because nodes sent without end.
-    pub(crate) fn of_endless(seed: u64) -> Self {
-        Self::Endless(format!(
-            "nodes sent without end in seed {seed}; look for a message that always causes another one"
-        ))
+    pub(crate) fn of_endless(seed: u64, workload: &str) -> Self {
+        Self::Endless(format!("nodes sent without end in seed {seed}; {}", advice(workload)))
     }
 
-    /// Returns when several tests have the gap, and where a command prints it.
-    const fn rule_and_place(&self) -> (Rule, Place) {
+    const fn kind(&self) -> GapKind {
         match self {
-            Self::OwnNode => (Rule::AllTests, Place::Heading),
-            Self::ChangedTask(_) => (Rule::AllTests, Place::Conclusion),
-            Self::SkippedBuild
-            | Self::SkippedPlans { .. }
-            | Self::UnknownPlan(_)
-            | Self::NoRaceDetector
-            | Self::MissingSeeds
-            | Self::UncheckedConversation
-            | Self::NoOperation
-            | Self::FewClients
-            | Self::LateFault => (Rule::AllTests, Place::AfterTests),
-            Self::ProgramOnPath { .. } | Self::Recorded(_) => (Rule::AllTests, Place::Submission),
-            Self::EmptyPlan
-            | Self::ShortenedPlan
-            | Self::UnstartedOperation
-            | Self::NoSuccess
-            | Self::UnknownSeeds
-            | Self::RandomAddresses
-            | Self::NoVirtualTime
-            | Self::FewSeeds { .. }
-            | Self::Unhandled(_)
-            | Self::MissedFault(_)
-            | Self::IdleFault { .. } => (Rule::AllTests, Place::LastLine),
-            Self::Unobserved(_) => (Rule::AllTests, Place::Test),
-            Self::WrongRefusal(_) | Self::LateResponse(_) => (Rule::AnyTest, Place::Test),
-            Self::Undecided(_) | Self::Endless(_) => (Rule::AnyTest, Place::LastLine),
+            Self::OwnNode => GapKind::OwnNode,
+            Self::SkippedBuild => GapKind::SkippedBuild,
+            Self::SkippedPlans { .. } => GapKind::SkippedPlans,
+            Self::UnknownPlan(_) => GapKind::UnknownPlan,
+            Self::NoRaceDetector => GapKind::NoRaceDetector,
+            Self::ProgramOnPath { .. } => GapKind::ProgramOnPath,
+            Self::ChangedTask(_) => GapKind::ChangedTask,
+            Self::MissingSeeds => GapKind::MissingSeeds,
+            Self::UncheckedConversation => GapKind::UncheckedConversation,
+            Self::NoOperation => GapKind::NoOperation,
+            Self::FewClients => GapKind::FewClients,
+            Self::LateFault => GapKind::LateFault,
+            Self::EmptyPlan => GapKind::EmptyPlan,
+            Self::ShortenedPlan => GapKind::ShortenedPlan,
+            Self::UnstartedOperation => GapKind::UnstartedOperation,
+            Self::NoSuccess => GapKind::NoSuccess,
+            Self::UnknownSeeds => GapKind::UnknownSeeds,
+            Self::RandomAddresses => GapKind::RandomAddresses,
+            Self::NoVirtualTime => GapKind::NoVirtualTime,
+            Self::FewSeeds { .. } => GapKind::FewSeeds,
+            Self::IdleFault { .. } => GapKind::IdleFault,
+            Self::WrongRefusal(_) => GapKind::WrongRefusal,
+            Self::LateResponse(_) => GapKind::LateResponse,
+            Self::Unobserved(_) => GapKind::Unobserved,
+            Self::Unhandled(_) => GapKind::Unhandled,
+            Self::MissedFault(_) => GapKind::MissedFault,
+            Self::Undecided(_) => GapKind::Undecided,
+            Self::Endless(_) => GapKind::Endless,
+            Self::Exception(_) => GapKind::Exception,
+            Self::Recorded(kind, _) => *kind,
         }
     }
 
     pub(crate) const fn place(&self) -> Place {
-        self.rule_and_place().1
+        self.kind().place()
     }
 
     /// Whether no other test can disprove the gap.
     pub(crate) const fn needs_one_test(&self) -> bool {
-        matches!(self.rule_and_place().0, Rule::AnyTest)
+        self.kind().needs_one_test()
     }
 
     /// Adds the seed and the report to the gap of one test, for an output that covers several tests.
@@ -226,7 +206,10 @@ impl Gap {
 
     fn with_description(&self, extend: impl FnOnce(&str) -> String) -> Self {
         let mut gap = self.clone();
-        if let Self::WrongRefusal(description) | Self::LateResponse(description) = &mut gap {
+        if let Self::WrongRefusal(description)
+        | Self::LateResponse(description)
+        | Self::Exception(description) = &mut gap
+        {
             *description = extend(description);
         }
         gap
@@ -244,8 +227,8 @@ impl Gap {
 
     /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
     pub(crate) const fn is_of_program(&self) -> bool {
-        matches!(self.place(), Place::Test | Place::Submission)
-            || matches!(self, Self::Unhandled(_) | Self::FewSeeds { .. })
+        !matches!(self.kind(), GapKind::EmptyPlan | GapKind::ShortenedPlan)
+            && matches!(self.place(), Place::Test | Place::LastLine | Place::Submission)
     }
 }
 
@@ -301,11 +284,13 @@ impl fmt::Display for Gap {
             }
             Self::Undecided(description) => write!(f, "{UNDECIDED}{description}"),
             Self::Endless(description) => write!(f, "{ENDLESS}{description}"),
-            Self::Recorded(sentence) => f.write_str(sentence),
+            Self::Exception(description) => write!(f, "{EXCEPTION}{description}"),
+            Self::Recorded(_, sentence) => f.write_str(sentence),
         }
     }
 }
 
+/// Restores the gaps that further tests can change or disprove.
 impl From<String> for Gap {
     fn from(sentence: String) -> Self {
         let after = |start: &str| sentence.strip_prefix(start).map(str::to_owned);
@@ -316,11 +301,13 @@ impl From<String> for Gap {
             .or_else(|| after(NEVER_HANDLED).map(Self::Unhandled))
             .or_else(|| after(UNDECIDED).map(Self::Undecided))
             .or_else(|| after(ENDLESS).map(Self::Endless))
+            .or_else(|| after(EXCEPTION).map(Self::Exception))
+            .or_else(|| (sentence == Self::OwnNode.to_string()).then_some(Self::OwnNode))
             .or_else(|| {
                 Fault::EVERY.iter().copied().map(Self::MissedFault).find(|gap| gap.to_string() == sentence)
             })
             .or_else(|| parse_few_seeds(&sentence))
-            .unwrap_or(Self::Recorded(sentence))
+            .unwrap_or(Self::Recorded(GapKind::Other, sentence))
     }
 }
 
@@ -337,8 +324,37 @@ impl From<Gap> for String {
 }
 
 /// Distinct gaps, in the order in which they were found.
+///
+/// They are stored as the fields of [`StoredGaps`], so an object flattens them.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(from = "StoredGaps", into = "StoredGaps")]
 pub(crate) struct Gaps(Vec<Gap>);
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+struct StoredGaps {
+    gaps: Vec<Gap>,
+    /// The kind of each gap. The files of earlier versions lack them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gap_kinds: Vec<GapKind>,
+}
+
+impl From<Gaps> for StoredGaps {
+    fn from(Gaps(gaps): Gaps) -> Self {
+        Self { gap_kinds: gaps.iter().map(Gap::kind).collect(), gaps }
+    }
+}
+
+impl From<StoredGaps> for Gaps {
+    fn from(StoredGaps { mut gaps, gap_kinds }: StoredGaps) -> Self {
+        for (gap, stored) in gaps.iter_mut().zip(gap_kinds) {
+            if let Gap::Recorded(kind, _) = gap {
+                *kind = stored;
+            }
+        }
+        Self(gaps)
+    }
+}
 
 impl Gaps {
     /// Returns the gaps that each test of a plan has. `has_race_detector` returns `None` for a program that cannot have one.
@@ -384,12 +400,11 @@ impl Gaps {
 
     /// Whether one of these gaps has the same sentence as `gap`.
     ///
-    /// With [`Rule::AnyTest`], the same variant is enough, because its description differs between tests.
+    /// If it [needs one test](Gap::needs_one_test), the same kind is enough, because its description differs between tests.
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
         let sentence = gap.to_string();
         self.iter().any(|other| {
-            other.to_string() == sentence
-                || (gap.needs_one_test() && mem::discriminant(other) == mem::discriminant(gap))
+            other.to_string() == sentence || (gap.needs_one_test() && other.kind() == gap.kind())
         })
     }
 
@@ -404,8 +419,7 @@ impl Gaps {
 
     /// Whether the last line of a pass has to mention the gaps. Without `--strict`, [`Gap::OwnNode`] does not count.
     pub(crate) fn qualify_pass(&self, is_strict: bool) -> bool {
-        // In a file, that gap is only a sentence.
-        self.iter().any(|gap| is_strict || gap.to_string() != Gap::OwnNode.to_string())
+        self.iter().any(|gap| is_strict || *gap != Gap::OwnNode)
     }
 
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&Gap) -> bool) {
@@ -418,6 +432,10 @@ impl Gaps {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Gap> {
         self.0.iter()
+    }
+
+    pub(crate) fn sentences(&self) -> Vec<String> {
+        self.iter().map(Gap::to_string).collect()
     }
 
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
@@ -439,5 +457,35 @@ impl IntoIterator for Gaps {
 
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_gap_keeps_its_kind_in_a_file() {
+        let idle = Gap::IdleFault { fault: Fault::Kill, is_from_search: false };
+        let gaps = Gaps(vec![idle, Gap::FewClients, Gap::Unobserved("a write".to_owned())]);
+        let stored = serde_json::to_value(&gaps).unwrap();
+        assert_eq!(stored["gap_kinds"], json!(["idle-fault", "few-clients", "unobserved"]));
+
+        let restored: Gaps = serde_json::from_value(stored).unwrap();
+        assert_eq!(restored.sentences(), gaps.sentences());
+        assert!(restored.iter().map(Gap::kind).eq(gaps.iter().map(Gap::kind)));
+    }
+
+    #[test]
+    fn the_gaps_of_other_versions_are_read() {
+        let sentences = ["never observed: a write", "a new gap"];
+        for stored in
+            [json!({"gaps": sentences}), json!({"gaps": sentences, "gap_kinds": ["unobserved", "new"]})]
+        {
+            let gaps: Gaps = serde_json::from_value(stored).unwrap();
+            assert!(gaps.iter().map(Gap::kind).eq([GapKind::Unobserved, GapKind::Other]));
+        }
     }
 }

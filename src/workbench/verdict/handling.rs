@@ -4,13 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::excuses::{Excuses, Faults, recovery_time};
 use super::gap::Gap;
-use super::reach::reached_nodes;
-use super::{affects, logged, recovery_time};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
-use crate::workbench::environment::fault::Fault;
-use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::list;
 use crate::workbench::world::{EndedRequest, RequestEnd, RequestsByType, World, is_served};
 
@@ -37,13 +34,18 @@ impl Handling {
         let mut failed: Vec<_> =
             failed.iter().filter(|request| !handled.contains(&(request.node, request.kind))).collect();
         if !failed.is_empty() {
-            let excuses = Excuses::of(world);
-            failed.retain(|request| !excuses.explain(request));
+            let (excuses, elected) =
+                (Excuses::new(Faults::OfTest(world), world.settings()), first_election(world));
+            failed.retain(|request| {
+                let (&&EndedRequest { node, interval, .. }, code) = (request, error_code(request));
+                let lacks_leader = interval.invoked < elected && code != Some(ErrorCode::CRASH);
+                excuses.is_mistake(node, interval, code)
+                    || !(lacks_leader || excuses.has_fault(node, interval, code))
+            });
         }
 
         let entry = |request: &EndedRequest| {
-            let code = if let RequestEnd::Error(code) = request.end { Some(code.0) } else { None };
-            (request.kind.to_owned(), request.node, code)
+            (request.kind.to_owned(), request.node, error_code(request).map(|code| code.0))
         };
         let is_handled_by_all =
             |kind| world.settings().node_numbers().all(|node| handled.contains(&(node, kind)));
@@ -77,6 +79,10 @@ impl Handling {
     }
 }
 
+const fn error_code(request: &EndedRequest) -> Option<ErrorCode> {
+    if let RequestEnd::Error(code) = request.end { Some(code) } else { None }
+}
+
 /// `add at n1 and n2; the requests timed out`.
 fn describe(kind: &str, nodes: &BTreeSet<usize>, codes: &BTreeSet<Option<i64>>) -> String {
     let mut names: Vec<_> = nodes.iter().take(NODES_MAX).map(|node| format!("n{node}")).collect();
@@ -88,49 +94,6 @@ fn describe(kind: &str, nodes: &BTreeSet<usize>, codes: &BTreeSet<Option<i64>>) 
         .map(|code| code.map_or("timed out".to_owned(), |code| format!("got error {code}")))
         .collect();
     format!("{kind} at {}; the requests {}", list(names), results.join(" or "))
-}
-
-/// The reasons why a correct node can fail to handle a request.
-struct Excuses<'a> {
-    world: &'a World,
-    elected: Instant,
-    /// The node and the time of each exception on stderr.
-    exceptions: Vec<(usize, Instant)>,
-    /// Each fault, with the nodes that it can affect.
-    faults: Vec<(&'a Window, BTreeSet<usize>)>,
-}
-
-impl<'a> Excuses<'a> {
-    fn of(world: &'a World) -> Self {
-        // A partition that drops nothing changes nothing.
-        let faults =
-            world.faults().iter().filter(|window| window.fault != Fault::Partition || window.effect > 0);
-        Self {
-            world,
-            elected: first_election(world),
-            exceptions: logged::exceptions(world),
-            faults: faults.map(|window| (window, reached_nodes(world, &window.action))).collect(),
-        }
-    }
-
-    fn explain(&self, request: &EndedRequest) -> bool {
-        let &EndedRequest { node, interval, end, .. } = request;
-        // No fault causes these errors.
-        if matches!(end, RequestEnd::Error(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)) {
-            return false;
-        }
-        // Nor does it explain an exception in the code of the node.
-        let open = interval.invoked..=interval.completed;
-        if self.exceptions.iter().any(|(thrower, at)| *thrower == node && open.contains(at)) {
-            return false;
-        }
-        if interval.invoked < self.elected && end != RequestEnd::Error(ErrorCode::CRASH) {
-            return true;
-        }
-
-        let recovery = recovery_time(self.world.settings());
-        self.faults.iter().any(|(window, nodes)| nodes.contains(&node) && affects(window, interval, recovery))
-    }
 }
 
 /// Returns the time until which a request can time out because the nodes lack their first leader.

@@ -3,6 +3,7 @@
 use serde_json::Value as Json;
 
 use super::logged::Logged;
+use super::reason::Purpose;
 use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind};
@@ -61,14 +62,16 @@ impl Results {
         }
 
         let has_anomaly = self.finding.verdict() == Verdict::Invalid;
-        self.reasons.extend(self.breaches.first().map(|_| Reason::ProtocolError));
-        self.reasons.extend(self.unsupported.first().map(|kind| Reason::Unsupported(kind)));
-        self.reasons.extend(has_anomaly.then_some(Reason::Anomaly));
+        let reasons = [
+            self.breaches.first().map(|_| Reason::ProtocolError),
+            self.unsupported.first().map(|kind| Reason::Unsupported(kind)),
+            has_anomaly.then_some(Reason::Anomaly),
+        ];
+        self.purpose = Purpose::Unfinished;
+        self.set_reasons(reasons.into_iter().flatten().collect());
 
-        let is_invalid = has_anomaly || !self.breaches.is_empty();
-        self.verdict = if is_invalid { Verdict::Invalid } else { Verdict::Unknown };
         self.logged = Logged::of(world, None, &self.names);
-        if is_invalid {
+        if self.verdict == Verdict::Invalid {
             self.why = self.find_causes(world, &self.finding.questions(world.history()));
         }
     }

@@ -16,7 +16,8 @@ impl Results {
     /// Sets the reasons, the verdict, and the explanations that only some verdicts have.
     ///
     /// `checked` is the verdict on the history alone.
-    pub(super) fn judge(&mut self, world: &World, mut checked: Verdict, purpose: Purpose) {
+    pub(super) fn judge(&mut self, world: &World, mut checked: Verdict) {
+        let purpose = self.purpose;
         if checked == Verdict::Invalid && world.lacks_final_reads() {
             self.discard_provisional_anomalies(world);
             checked = self.finding.verdict();
@@ -26,26 +27,26 @@ impl Results {
         self.excuse_stalled_responses(world);
         let are_values_late = self.excuse_delays(world) || self.excuse_stalled_values(world);
 
-        self.reasons = self.reasons_of_nodes();
+        let mut reasons = self.reasons_of_nodes();
         if self.failure.is_none() {
-            self.reasons.extend(self.reason_of_checker(checked).filter(|_| !are_values_late));
-            self.reasons.extend(self.reasons_of_counts());
+            reasons.extend(self.reason_of_checker(checked).filter(|_| !are_values_late));
+            reasons.extend(self.reasons_of_counts());
             // Any other failure says more, and can be the cause of the refusals.
-            if reason::verdict(&self.reasons, purpose) != Verdict::Invalid {
-                self.judge_last_writes(world);
+            if reason::verdict(&reasons, purpose) != Verdict::Invalid {
+                self.judge_last_writes(world, &mut reasons);
             }
-            self.reasons.extend(self.reasons_of_machine(world));
+            reasons.extend(self.reasons_of_machine(world));
         }
-        if reason::verdict(&self.reasons, purpose) == Verdict::Valid {
+        if reason::verdict(&reasons, purpose) == Verdict::Valid {
             if let Some((requirement, violation)) = requirement::unmet(world, &self.names, self.is_isolated) {
-                self.reasons.push(Reason::Unmet(requirement, violation.sentence));
+                reasons.push(Reason::Unmet(requirement, violation.sentence));
                 self.unmet_operations = violation.operations;
             }
             if reads_after_probes(world.workload(), world.settings()) {
-                self.reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));
+                reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));
             }
         }
-        self.verdict = reason::verdict(&self.reasons, purpose);
+        self.set_reasons(reasons);
 
         if purpose == Purpose::Regression && self.verdict < reason::verdict(&self.reasons, Purpose::Find) {
             self.accept_short_plan(world);
@@ -68,7 +69,7 @@ impl Results {
     }
 
     /// Adds the reason that no node has accepted a write, unless virtual time can be the cause.
-    fn judge_last_writes(&mut self, world: &World) {
+    fn judge_last_writes(&mut self, world: &World, reasons: &mut Vec<Reason>) {
         let Some(first) = world.refused_writes().first() else { return };
         let excuse = silence::excuse(world, first.interval.invoked).or_else(|| silence::thread_excuse(world));
         if let Some(excuse) = excuse {
@@ -77,16 +78,16 @@ impl Results {
             self.stuck.extend(faults::refused_writes(world, self.has_served));
             // No fault excuses the earlier failures of such nodes.
             self.stats.without_success.clear();
-            self.reasons.retain(|reason| !matches!(reason, Reason::NotObserved(_)));
-            self.reasons.insert(0, Reason::NoRecovery);
+            reasons.retain(|reason| !matches!(reason, Reason::NotObserved(_)));
+            reasons.insert(0, Reason::NoRecovery);
         }
     }
 
-    /// Returns how late an error on stderr can be the cause of the first reason, if it can be at all.
+    /// Returns how late an error on stderr can be the cause of the main reason, if it can be at all.
     fn deadlines(&self, world: &World) -> Option<Deadlines> {
         let history = world.history();
         let until = |at| Some(Deadlines { bug: at, other: at });
-        match self.reasons.first()? {
+        match self.main_reason()? {
             Reason::Anomaly => {
                 let witnesses =
                     self.finding.first_witnesses(history).into_iter().filter_map(|index| history.get(index));

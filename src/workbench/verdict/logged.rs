@@ -10,6 +10,8 @@ use crate::store::LOGGED_ERROR;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
+use crate::workbench::environment::fault::Group as FaultGroup;
+use crate::workbench::environment::journal::Address;
 use crate::workbench::history::Names;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::log_line::{error_code, has_error_level, without_date};
@@ -90,7 +92,7 @@ impl Logged {
             })
         };
 
-        let mut groups = group(&lines);
+        let mut groups = group(errors(&lines));
         groups.sort_by_key(|group| {
             (group.first.class, group.first.at, group.first.place.is_none(), group.first.line)
         });
@@ -120,12 +122,49 @@ fn dropped_responses(world: &World) -> Vec<String> {
     sentences.take(LISTED_MAX).collect()
 }
 
-/// Returns the node and the time of each exception that no fault explains.
+/// Returns the node and the time of each exception in a handler.
 pub(super) fn exceptions(world: &World) -> Vec<(usize, Instant)> {
+    handler_exceptions(world).into_iter().map(|error| (error.node, error.at)).collect()
+}
+
+/// Describes the first exception in a handler.
+pub(super) fn describe_exception(world: &World, names: &Names) -> Option<String> {
+    let groups = group(handler_exceptions(world));
+    Some(groups.iter().min_by_key(|group| group.first.at)?.describe(names))
+}
+
+/// Returns the exceptions that a correct node does not write.
+///
+/// It can write one that it has handled: a timeout, an error of its disk, or a missing file while it starts.
+fn handler_exceptions(world: &World) -> Vec<Error> {
+    let is_timeout = |text: &str| {
+        matches!(error_code(text), Some(ErrorCode::TIMEOUT | ErrorCode::TEMPORARILY_UNAVAILABLE))
+            || ["timeout", "timed out"].iter().any(|words| text.to_lowercase().contains(words))
+    };
+    let has_disk_fault = |&Error { node, at, .. }: &Error| {
+        let mut faults =
+            world.faults().iter().filter(|window| window.fault.kind().group == FaultGroup::Disks);
+        faults.any(|window| {
+            window.action.affected_nodes().contains(&node)
+                && (window.from..=window.to.unwrap_or(Instant::END)).contains(&at)
+        })
+    };
+    let is_starting = |&Error { node, at, .. }: &Error| {
+        let entries = world.journal().entries();
+        let mut later = entries[entries.partition_point(|entry| entry.sent < at)..].iter();
+        let next = later.find(|entry| entry.src == Address::Node(node) && entry.dest.is_client());
+        next.is_some_and(|response| response.parse_header().kind == "init_ok")
+    };
+
     let lines = stderr_by_node(world);
-    let errors = lines.iter().flat_map(|(&node, stderr)| stderr.errors(node));
-    let exceptions = errors.filter(|error| error.is_exception && error.class == Class::Bug);
-    exceptions.map(|error| (error.node, error.at)).collect()
+    let exceptions = errors(&lines).filter(|error| error.is_exception && error.class == Class::Bug);
+    exceptions
+        .filter(|error| !is_timeout(&error.text) && !has_disk_fault(error) && !is_starting(error))
+        .collect()
+}
+
+fn errors(lines: &BTreeMap<usize, Stderr<'_>>) -> impl Iterator<Item = Error> {
+    lines.iter().flat_map(|(&node, stderr)| stderr.errors(node))
 }
 
 fn stderr_by_node(world: &World) -> BTreeMap<usize, Stderr<'_>> {
@@ -255,11 +294,11 @@ struct Group {
     nodes: BTreeSet<usize>,
 }
 
-fn group(lines: &BTreeMap<usize, Stderr<'_>>) -> Vec<Group> {
+fn group(errors: impl IntoIterator<Item = Error>) -> Vec<Group> {
     let mut groups = BTreeMap::<_, Group>::new();
     // Each class has its own limit, so that a flood of warnings hides no exception.
     let mut counts = BTreeMap::new();
-    for error in lines.iter().flat_map(|(&node, stderr)| stderr.errors(node)) {
+    for error in errors {
         let key = (error.class, pattern(&error.text), error.place.clone());
         let count = counts.entry(error.class).or_insert(0);
         if let Some(group) = groups.get_mut(&key) {
@@ -445,7 +484,7 @@ mod tests {
             (1..TEXTS_MAX + 5).map(|length| format!("error: {}", "x".repeat(length))).collect();
         let lines: Vec<_> =
             texts.iter().map(String::as_str).chain(["KeyError: 1", "KeyError: 'a'"]).collect();
-        let groups = group(&[(0, Stderr { times: vec![Instant::START; lines.len()], lines })].into());
+        let groups = group(Stderr { times: vec![Instant::START; lines.len()], lines }.errors(0));
 
         assert_eq!(groups.len(), TEXTS_MAX + 1);
         assert_eq!(

@@ -1,7 +1,8 @@
 //! The most important finding of a test: its name, its count and its next step.
 
 use super::line::{Kind, Line, Lines};
-use super::{Judgement, Reason, Results, catalog};
+use super::reason::{self, NOTHING_CHECKED};
+use super::{Judgement, Reason, Results, catalog, endless};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
 use crate::workbench::environment::journal::Entry;
@@ -12,11 +13,7 @@ use crate::workbench::world::World;
 /// The name of an anomaly whose checker has no names of its own.
 pub(crate) const WRONG_RESULT: &str = "wrong-result";
 
-/// The name of [`Reason::CutPlan`].
-pub(crate) const CUT_PLAN: &str = "cut-plan";
-
 const EXCEPTION: &str = "exception";
-const NOTHING_CHECKED: &str = "nothing-checked";
 const NOT_A_MESSAGE: &str = "not-a-message";
 
 /// The findings about responses that show their cause. The others can have several causes.
@@ -123,16 +120,16 @@ impl Results {
                 let nodes = share(self.silent.len(), world.settings().nodes, "node");
                 // Otherwise the first cause can be that of an anomaly.
                 let has_cause = self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
-                main(reason_name(reason)?, Some(format!("{nodes} stopped responding")), has_cause)
+                main(reason.name()?, Some(format!("{nodes} stopped responding")), has_cause)
             }
             Reason::Unsupported(kind) => {
                 let count =
                     world.history().iter().filter(|invocation| invocation.operation.f == *kind).count();
                 let operations = share(count, count, &format!("{kind} operation"));
                 // An error on stderr that repeats a missing handler is no cause of it.
-                return Some(main(reason_name(reason)?, Some(format!("{operations} failed")), false));
+                return Some(main(reason.name()?, Some(format!("{operations} failed")), false));
             }
-            _ => main(reason_name(reason)?, None, false),
+            _ => main(reason.name()?, None, false),
         };
 
         if self.is_exception_main() {
@@ -181,6 +178,7 @@ impl Results {
             (Some(remedy), _) => remedy.to_owned(),
             _ if OWN_CAUSES.contains(&main.name) => return catalog::next_step(main.name, self.workload),
             _ if main.name == NOT_A_MESSAGE => return self.help_for_line(),
+            (_, Reason::Ended(_)) if self.has_endless_messages() => endless::advice(self.workload).to_owned(),
             _ if may_disagree => AGREE.to_owned(),
             (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
             _ if shows_calls => return None,
@@ -206,17 +204,9 @@ impl Results {
         }
     }
 
-    /// The first reason that decides the verdict, or the missing handler behind it.
+    /// The reason that the summary, the signature and the groups of a search are about.
     pub(crate) fn main_reason(&self) -> Option<&Reason> {
-        let mut reasons = self.reasons.iter();
-        match self.verdict {
-            Verdict::Valid => None,
-            // A limit of the test comes first, because it can cause the missing results.
-            Verdict::Unknown => reasons.clone().find(|reason| reason.is_limit()).or_else(|| reasons.next()),
-            Verdict::Invalid => reasons.find(|reason| {
-                reason.verdict() == Verdict::Invalid || matches!(reason, Reason::Unsupported(_))
-            }),
-        }
+        reason::main(&self.reasons, self.verdict)
     }
 
     fn name_failure(&self, failure: &Failure, world: &World) -> &'static str {
@@ -262,27 +252,6 @@ impl Results {
         let mut timeouts = self.silent.iter().filter_map(|node| node.first_timeout(world.history()));
         self.why.first().is_some_and(|why| timeouts.any(|index| why.operations.contains(&index)))
     }
-}
-
-/// The name of a reason in the catalog. Returns `None` if the name depends on its details.
-const fn reason_name(reason: &Reason) -> Option<&'static str> {
-    Some(match reason {
-        Reason::Ended(_) | Reason::ProtocolError | Reason::Anomaly => return None,
-        Reason::Unresponsive => "unresponsive",
-        Reason::NoRecovery => "no-recovery",
-        Reason::Unsupported(_) => "not-supported",
-        Reason::Unread(_) | Reason::UnreadKeys(_) => "no-final-read",
-        Reason::Undecided => "undecided",
-        Reason::NothingChecked => NOTHING_CHECKED,
-        Reason::NoSuccess(_) => "no-success",
-        Reason::NotObserved(_) => "not-observed",
-        Reason::Unavailable => "unavailable",
-        Reason::Unmet(..) => "unmet-requirement",
-        Reason::CutPlan => CUT_PLAN,
-        Reason::RealTime => "real-time",
-        Reason::BusyMachine => "busy-machine",
-        Reason::PowerLossNotApplied => "power-loss-not-applied",
-    })
 }
 
 const fn failure_noun(kind: &FailureKind) -> &'static str {
@@ -364,10 +333,8 @@ mod tests {
             FailureKind::OutsidePeer,
         ];
 
-        let names = reasons
-            .iter()
-            .map(|reason| reason_name(reason).unwrap())
-            .chain(failures.iter().map(failure_name));
+        let names =
+            reasons.iter().map(|reason| reason.name().unwrap()).chain(failures.iter().map(failure_name));
         for name in names.chain([
             "swapped",
             "slow-init",

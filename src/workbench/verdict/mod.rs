@@ -12,6 +12,7 @@ pub(crate) mod effects;
 pub(crate) mod endless;
 mod errors;
 mod evidence;
+mod excuses;
 mod explain;
 mod faults;
 mod file;
@@ -19,7 +20,10 @@ pub(crate) mod first_error;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
 pub(crate) mod gap;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
+pub(crate) mod gap_kind;
+#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
 pub(crate) mod handling;
+mod hops;
 mod incomplete;
 mod judge;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
@@ -30,7 +34,6 @@ pub(crate) mod main_finding;
 mod observed;
 mod order;
 pub(crate) mod purpose;
-#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands find gaps"))]
 mod reach;
 mod reason;
 pub(crate) mod requirement;
@@ -46,19 +49,20 @@ use std::sync::{Arc, OnceLock};
 
 use self::calls::CallIndex;
 use self::errors::ErrorLine;
+use self::excuses::{Excuses, Faults, recovery_time};
 use self::gap::Gap;
 use self::limits::Excess;
 use self::logged::Logged;
 use self::observed::Observations;
 pub(crate) use self::observed::unobserved_effect;
 use self::reason::Purpose;
-pub(crate) use self::reason::Reason;
+pub(crate) use self::reason::{CUT_PLAN, Reason};
 use self::why::{Symptoms, Why};
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
 use crate::workbench::checker::stats::{self, Excuse};
-use crate::workbench::checker::{Interval, Verdict};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
@@ -128,12 +132,15 @@ pub struct Results {
     pub polling: BTreeMap<usize, Instant>,
     /// Why the test is not valid, the most important reason first. A valid test can have reasons that its purpose accepts.
     pub(crate) reasons: Vec<Reason>,
+    purpose: Purpose,
     /// The operations that show an unmet requirement.
     pub(crate) unmet_operations: Vec<usize>,
     /// The request that never ended, as an index into the history.
     pub(crate) endless: Option<usize>,
     /// A flood that is not the reason for the verdict, as a sentence.
     flood: Option<String>,
+    /// A few hops of endless messages.
+    hops: Vec<String>,
     /// For each node in `unread` that responded with an error, its last such operation and the code.
     refused_finals: BTreeMap<usize, (usize, ErrorCode)>,
     /// Nodes that served no request after the faults, as sentences.
@@ -157,9 +164,9 @@ pub struct Results {
     /// Why a valid test is above the limits of its task. Only a command sets it.
     pub(crate) excess: Excess,
     pub(crate) names: Arc<Names>,
-    /// The gap of an error response that contradicts a valid history.
-    pub(crate) wrong_refusal: Option<Gap>,
-    /// Whether the search for such a response has reached its limit.
+    /// What the nodes of a valid test have done wrong: a wrong refusal, endless messages or an exception.
+    pub(crate) gaps: Vec<Gap>,
+    /// Whether the search for a wrong refusal has reached its limit.
     pub(crate) has_unchecked_refusals: bool,
     /// See [`call_index`](Self::call_index).
     call_index: OnceLock<CallIndex>,
@@ -227,7 +234,14 @@ impl Judgement {
         names: Arc<Names>,
     ) -> Self {
         let finding = workload.check_with_names(history, settings, &names);
-        Self::from_finding(finding, history, workload, settings, faults, names)
+        Self::from_finding(
+            finding,
+            history,
+            workload,
+            settings,
+            faults.map_or(Faults::Unknown, Faults::Listed),
+            names,
+        )
     }
 
     /// Checks a test that has ended, or a recorded history.
@@ -247,7 +261,7 @@ impl Judgement {
             clients: world.clients(),
         };
         let finding = world.workload().check_test(&test);
-        Self::from_finding(finding, history, world.workload(), settings, Some(faults), names)
+        Self::from_finding(finding, history, world.workload(), settings, Faults::OfTest(world), names)
     }
 
     /// Adds to the result of the workload's checker whether the history has enough evidence.
@@ -256,13 +270,13 @@ impl Judgement {
         history: &[Invocation],
         workload: &dyn Workload,
         settings: &Settings,
-        faults: Option<&[Window]>,
+        faults: Faults<'_>,
         names: Arc<Names>,
     ) -> Self {
         let mut verdict = finding.verdict();
         let mut notes = Vec::new();
         // Only a recorded history has unknown faults. For a test, `Results` judges the evidence.
-        if verdict == Verdict::Valid && faults.is_none() {
+        if verdict == Verdict::Valid && matches!(faults, Faults::Unknown) {
             let mut missing = order::missing(workload, settings, &names);
             // The rules of evidence depend on what each kind of operation does.
             let has_known_kinds = !properties(workload).has_unknown_kinds;
@@ -354,7 +368,7 @@ fn count_operations(
     history: &[Invocation],
     workload: &dyn Workload,
     settings: &Settings,
-    faults: Option<&[Window]>,
+    faults: Faults<'_>,
 ) -> stats::Stats {
     let never_sent = never_sent(history);
     // Unsent operations count only if no request of their kind was sent: that kind then lacks a success.
@@ -392,7 +406,7 @@ fn count_operations(
     }
 
     // If no operation of a kind succeeded, a fault may be the reason.
-    let recovery = recovery_time(settings);
+    let (excuses, recovery) = (Excuses::new(faults, settings), recovery_time(settings));
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
@@ -402,7 +416,7 @@ fn count_operations(
                 settings.search.is_drawn_in_virtual_time() && may_be_unready(invocation);
             let may_be_starting = workload.may_need_a_leader() || is_refused_in_search;
             let elected = if may_be_starting { began + recovery } else { began };
-            operation.excuse = excuse(invocation, elected, faults, recovery);
+            operation.excuse = excuse(invocation, elected, &excuses);
         }
     }
 
@@ -438,13 +452,13 @@ pub(crate) fn lacks_responses(world: &World) -> bool {
 
 /// Whether too few operations have succeeded for a valid test.
 fn lacks_successes(world: &World) -> bool {
-    let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
+    let stats = count_operations(world.history(), world.workload(), world.settings(), Faults::OfTest(world));
     stats.verdict != Verdict::Valid || !unread_nodes(world).is_empty()
 }
 
 /// Whether the failures of one kind of operation keep a test from being valid.
 pub(crate) fn needs_more_successes(world: &World, kind: &str) -> bool {
-    let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
+    let stats = count_operations(world.history(), world.workload(), world.settings(), Faults::OfTest(world));
     // A kind that is invalid by itself also explains a low availability.
     let has_invalid_kind = stats.without_success.values().any(|&verdict| verdict == Verdict::Invalid);
     (!stats.is_available && !has_invalid_kind)
@@ -452,64 +466,33 @@ pub(crate) fn needs_more_successes(world: &World, kind: &str) -> bool {
         || unread_nodes(world).iter().any(|&(_, unread)| unread == kind)
 }
 
-/// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits
-/// for a timeout. A high latency extends it.
-const RECOVERY: Duration = Duration::from_secs(5);
-
-fn recovery_time(settings: &Settings) -> Duration {
-    settings.stretched(RECOVERY * settings.search.time_scale.0)
-}
-
 /// Returns the reason why an operation can fail on a correct node, if there is a reason. Until `elected`, the reason can be the
-/// election of a leader. If the faults are unknown, every failure can have a fault as its reason.
-fn excuse(
-    invocation: &Invocation,
-    elected: Instant,
-    faults: Option<&[Window]>,
-    recovery: Duration,
-) -> Option<Excuse> {
+/// election of a leader.
+fn excuse(invocation: &Invocation, elected: Instant, excuses: &Excuses<'_>) -> Option<Excuse> {
     if invocation.answer().is_some() {
         return None;
     }
 
     let code = match invocation.error {
-        Some(ErrorKind::Code(code)) => Some(code),
-        Some(ErrorKind::Malformed) => return None,
-        _ => None,
-    };
-    match code {
-        Some(
+        Some(ErrorKind::Code(
             ErrorCode::KEY_DOES_NOT_EXIST
             | ErrorCode::KEY_ALREADY_EXISTS
             | ErrorCode::PRECONDITION_FAILED
             | ErrorCode::TXN_CONFLICT,
-        ) => return Some(Excuse::State),
-        // No fault causes these errors.
-        Some(ErrorCode::NODE_NOT_FOUND | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)
-            if matches!(invocation.outcome, Outcome::Fail(_)) =>
-        {
-            return None;
-        }
-        _ => {}
+        )) => return Some(Excuse::State),
+        Some(ErrorKind::Code(code)) => Some(code),
+        Some(ErrorKind::Malformed) => return None,
+        _ => None,
+    };
+    let Invocation { node, interval, .. } = *invocation;
+    if excuses.is_mistake(node, interval, code.filter(|_| matches!(invocation.outcome, Outcome::Fail(_)))) {
+        return None;
     }
-
-    let interval = invocation.interval;
-    let may_lack_leader = interval.invoked < elected;
-    let may_be_affected =
-        faults.is_none_or(|faults| faults.iter().any(|window| affects(window, interval, recovery)));
-    if may_lack_leader || may_be_affected {
+    if interval.invoked < elected || excuses.has_fault(node, interval, code) {
         return Some(Excuse::Faults);
     }
     // Without a fault, a conflict can abort an operation.
     if code == Some(ErrorCode::ABORT) { Some(Excuse::State) } else { None }
-}
-
-/// Whether a fault, or the recovery from it, can make an operation fail on a correct node.
-fn affects(window: &Window, operation: Interval, recovery: Duration) -> bool {
-    // A correct node responds in spite of duplicates and late messages.
-    !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
-        && window.from <= operation.completed
-        && window.to.is_none_or(|ended| operation.invoked < ended + recovery)
 }
 
 impl Results {
@@ -527,8 +510,7 @@ impl Results {
             && results.verdict != Verdict::Invalid
             && results.failure.is_none()
         {
-            results.reasons.insert(0, Reason::CutPlan);
-            results.verdict = Verdict::Unknown;
+            results.add_first_reason(Reason::CutPlan);
         }
         results
     }
@@ -569,7 +551,7 @@ impl Results {
             late_answers: world.late_answers().clone(),
             repeated_answers: world.repeated_answers().clone(),
             stray_answers: world.stray_answers().clone(),
-            wrong_refusal,
+            gaps: Vec::from_iter(wrong_refusal),
             has_unchecked_refusals: judgement.has_unchecked_refusals,
             borrowed_names: world.borrowed_names().clone(),
             swapped: world.swapped(),
@@ -577,9 +559,11 @@ impl Results {
             cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
             reasons: Vec::new(),
+            purpose,
             unmet_operations: Vec::new(),
             endless: None,
             flood: None,
+            hops: Vec::new(),
             refused_finals: refused_finals(world),
             has_served: faults::has_served(world),
             stuck: faults::stuck_nodes(world),
@@ -602,13 +586,26 @@ impl Results {
         if world.is_abandoned() {
             results.judge_incomplete(world);
         } else if !results.judge_before_limit(world) {
-            results.judge(world, verdict, purpose);
+            results.judge(world, verdict);
         }
-        if let Some(flood) = &world.waits().flood {
-            results.add_flood(world, flood);
-        }
+        results.add_flood(world);
         results.demote_unrelated_error();
+        if results.verdict == Verdict::Valid {
+            results.gaps.extend(logged::describe_exception(world, &results.names).map(Gap::Exception));
+        } else {
+            results.gaps.clear();
+        }
         results
+    }
+
+    /// The only function that sets the verdict.
+    fn set_reasons(&mut self, reasons: Vec<Reason>) {
+        self.verdict = reason::verdict(&reasons, self.purpose);
+        self.reasons = reasons;
+    }
+
+    fn add_first_reason(&mut self, reason: Reason) {
+        self.set_reasons([&[reason], &self.reasons[..]].concat());
     }
 
     /// Whether the checker has found only anomalies that can disappear if the final reads are later.

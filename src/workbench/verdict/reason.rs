@@ -45,34 +45,52 @@ pub(crate) enum Reason {
     PowerLossNotApplied,
 }
 
+/// The name of [`Reason::CutPlan`].
+pub(crate) const CUT_PLAN: &str = "cut-plan";
+
+pub(super) const NOTHING_CHECKED: &str = "nothing-checked";
+
+/// What a reason is about.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Nodes,
+    /// The machine or the workbench.
+    Machine,
+}
+
 impl Reason {
-    /// The best verdict of a test with this reason.
-    pub(super) const fn verdict(&self) -> Verdict {
+    /// Returns the best verdict of a test with this reason, its name in the catalog, and its source.
+    ///
+    /// Some reasons have no name here, because it depends on their details.
+    const fn row(&self) -> (Verdict, Option<&'static str>, Source) {
+        use Source::{Machine, Nodes};
+        use Verdict::{Invalid, Unknown, Valid};
         match self {
-            Self::Ended(verdict) => *verdict,
-            Self::ProtocolError
-            | Self::Unresponsive
-            | Self::NoRecovery
-            | Self::Anomaly
-            | Self::NoSuccess(_)
-            | Self::Unavailable
-            | Self::Unmet(..) => Verdict::Invalid,
-            Self::Unread(_)
-            | Self::UnreadKeys(_)
-            | Self::Undecided
-            | Self::NothingChecked
-            | Self::NotObserved(_)
-            | Self::CutPlan
-            | Self::RealTime
-            | Self::BusyMachine
-            | Self::PowerLossNotApplied => Verdict::Unknown,
-            Self::Unsupported(_) => Verdict::Valid,
+            Self::Ended(verdict) => (*verdict, None, Nodes),
+            Self::ProtocolError | Self::Anomaly => (Invalid, None, Nodes),
+            Self::Unresponsive => (Invalid, Some("unresponsive"), Nodes),
+            Self::NoRecovery => (Invalid, Some("no-recovery"), Nodes),
+            Self::Unsupported(_) => (Valid, Some("not-supported"), Nodes),
+            Self::Unread(_) | Self::UnreadKeys(_) => (Unknown, Some("no-final-read"), Nodes),
+            Self::Undecided => (Unknown, Some("undecided"), Nodes),
+            Self::NothingChecked => (Unknown, Some(NOTHING_CHECKED), Nodes),
+            Self::NoSuccess(_) => (Invalid, Some("no-success"), Nodes),
+            Self::NotObserved(_) => (Unknown, Some("not-observed"), Nodes),
+            Self::Unavailable => (Invalid, Some("unavailable"), Nodes),
+            Self::Unmet(..) => (Invalid, Some("unmet-requirement"), Nodes),
+            Self::CutPlan => (Unknown, Some(CUT_PLAN), Nodes),
+            Self::RealTime => (Unknown, Some("real-time"), Machine),
+            Self::BusyMachine => (Unknown, Some("busy-machine"), Machine),
+            Self::PowerLossNotApplied => (Unknown, Some("power-loss-not-applied"), Machine),
         }
     }
 
-    /// Whether the reason concerns the machine or the workbench, and not the nodes.
-    pub(super) const fn is_limit(&self) -> bool {
-        matches!(self, Self::RealTime | Self::BusyMachine | Self::PowerLossNotApplied)
+    const fn verdict(&self) -> Verdict {
+        self.row().0
+    }
+
+    pub(super) const fn name(&self) -> Option<&'static str> {
+        self.row().1
     }
 }
 
@@ -85,13 +103,15 @@ pub(crate) enum Purpose {
     Idle,
     /// To repeat a short plan, such as a reduced one. It is valid if no result is wrong.
     Regression,
+    /// A signal or a limit has ended the test, so it is never valid.
+    Unfinished,
 }
 
 impl Purpose {
     /// Whether a test with this purpose is valid in spite of a reason.
     const fn accepts(self, reason: &Reason) -> bool {
         match self {
-            Self::Find => false,
+            Self::Find | Self::Unfinished => false,
             Self::Idle => matches!(reason, Reason::NothingChecked),
             Self::Regression => matches!(reason, Reason::NothingChecked | Reason::NotObserved(_)),
         }
@@ -101,7 +121,22 @@ impl Purpose {
 /// Computes the verdict of a test.
 pub(super) fn verdict(reasons: &[Reason], purpose: Purpose) -> Verdict {
     let remaining = reasons.iter().filter(|reason| !purpose.accepts(reason));
-    remaining.map(Reason::verdict).max().unwrap_or(Verdict::Valid)
+    let best = if purpose == Purpose::Unfinished { Verdict::Unknown } else { Verdict::Valid };
+    remaining.map(Reason::verdict).fold(best, Verdict::max)
+}
+
+/// Chooses the first reason that decides the verdict, or the missing handler behind it.
+pub(super) fn main(reasons: &[Reason], verdict: Verdict) -> Option<&Reason> {
+    match verdict {
+        Verdict::Valid => None,
+        // A limit of the machine comes first, because it can cause the missing results.
+        Verdict::Unknown => {
+            reasons.iter().find(|reason| reason.row().2 == Source::Machine).or(reasons.first())
+        }
+        Verdict::Invalid => reasons
+            .iter()
+            .find(|reason| reason.verdict() == Verdict::Invalid || matches!(reason, Reason::Unsupported(_))),
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //!
 //! A stall only delays messages, so it excuses no wrong response. A node can depend on any other node.
 
+use super::excuses::Faults;
 use super::{Results, count_operations, silence};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
@@ -83,7 +84,7 @@ fn stall_of_counts(world: &World) -> Option<Stall> {
     let stall = world.history().iter().find_map(|request| stall_of_failure(world, request))?;
     let others = world.history().iter().filter(|request| stall_of_failure(world, request).is_none());
     let others: Vec<_> = others.cloned().collect();
-    let stats = count_operations(&others, world.workload(), world.settings(), Some(world.faults()));
+    let stats = count_operations(&others, world.workload(), world.settings(), Faults::OfTest(world));
     (stats.verdict != Verdict::Invalid).then_some(stall)
 }
 

@@ -208,8 +208,8 @@ impl World {
         !self.refused_writes().is_empty() || failures.any(|failure| failure.at >= first.interval.invoked)
     }
 
-    /// The network, for the sockets of nodes.
-    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    /// The network, for the sockets of nodes and for the search for endless messages.
+    #[cfg(unix)]
     pub(crate) const fn network(&mut self) -> &mut Cluster {
         &mut self.cluster
     }
@@ -261,7 +261,7 @@ impl World {
     }
 
     /// Lets a driver `run` the nodes on after a complete test, whose history and journal stay. Returns a failure of that time.
-    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    #[cfg(unix)]
     pub(crate) fn run_after_test(&mut self, run: impl FnOnce(&mut Self)) -> Option<Failure> {
         use std::mem::{replace, take};
 

@@ -1,4 +1,5 @@
 // A broadcast node that also forwards known values. With the argument `calls`, it responds after its neighbours.
+// With `hops`, each message has a new body.
 package main
 
 import (
@@ -35,6 +36,10 @@ func send(src, dest string, body map[string]any) {
 // forward is called with the lock.
 func forward(src, dest string, value int) {
 	body := map[string]any{"type": "broadcast", "message": value}
+	if os.Args[1] == "hops" {
+		lastID++
+		body["hop"] = lastID
+	}
 	if os.Args[1] != "calls" {
 		send(src, dest, body)
 		return

@@ -8,6 +8,7 @@ use super::gaps::stdout;
 use crate::support::{installed, numbered_folder, python};
 
 const ENDLESS: &str = "nodes send without end";
+const ADVICE: &str = "forward a value only if it is new";
 
 /// A broadcast in a ring. The argument says when a node sends: `known` for each value that it gets, `timer` each 2 ms.
 /// With `loses`, it forwards known values and n0 reads nothing. With `twice`, each value that it gets causes two messages.
@@ -79,6 +80,29 @@ fn a_ring_with_a_latency_is_named_after_its_test_and_hides_no_lost_value() {
 
 #[test]
 #[ignore = "slow"]
+fn a_search_ends_at_its_first_ring_with_hops_and_advice() {
+    let Some(root) = &prepare() else { return };
+    let search = format!("explore --seeds 3 --jobs 1 --nemesis none --latency 0 {SHORT} -- known");
+    let output = stdout(root, &search, "", 2);
+    assert!(output.contains("1 seed, 1 unknown") && output.contains(ADVICE), "{output}");
+    assert!(["n0 → n1 at", "n1 → n2 at", "n2 → n0 at"].iter().all(|hop| output.contains(hop)), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn in_real_time_a_ring_is_a_gap_and_a_fast_timer_is_none() {
+    let Some(root) = &prepare() else { return };
+    let test = "test -w broadcast --node-count 3 --time-limit 1 --rate 30 --seed 1 --bin ./ring.py --";
+    assert!(!stdout(root, &format!("{test} timer"), "", 0).contains(ENDLESS));
+
+    // A busy machine can stop the ring for a whole period of the experiment.
+    let mut outputs = (0..3).map(|_| stdout(root, &format!("{test} known"), "", 0));
+    let output = outputs.find(|output| output.contains("not verified: endless messages: ")).unwrap();
+    assert!(output.contains(ADVICE) && !output.contains("Everything looks good"), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_growing_flood_with_a_random_latency_is_named_early() {
     let Some(root) = &prepare() else { return };
     for distribution in ["uniform", "exponential"] {
@@ -120,7 +144,7 @@ fn forwarding_in_go_is_named_also_while_requests_are_open() {
             .unwrap()
             .success()
     );
-    for mode in ["one-way", "calls"] {
+    for mode in ["one-way", "calls", "hops"] {
         let output = stdout(root, &format!("test --task 3b --sim --bin ./node -- {mode}"), "", 2);
         assert!(output.contains(ENDLESS) && output.contains("\"broadcast\""), "{output}");
     }

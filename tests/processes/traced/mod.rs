@@ -4,6 +4,7 @@ mod addresses;
 mod daily_work;
 mod defaults;
 mod evidence;
+mod excuses;
 mod failures;
 mod fairness;
 mod first_mistakes;

@@ -13,7 +13,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
 use crate::workbench::verdict::combined::{Combined, add_counts};
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -41,7 +41,7 @@ pub(crate) struct Findings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) crossing: Option<String>,
     /// The gaps of the search, and of any of its seeds.
-    #[serde(default)]
+    #[serde(flatten)]
     pub(crate) gaps: Gaps,
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
@@ -208,10 +208,16 @@ impl Findings {
         sum.occurred = sum.occurred.saturating_add(added.occurred);
     }
 
+    /// The gap of a seed in which the nodes have sent without end.
+    pub(crate) fn endless_messages(&self) -> Option<&Gap> {
+        self.gaps.iter().find(|gap| matches!(gap, Gap::Endless(_)))
+    }
+
     /// The verdict of a complete search.
     pub(crate) fn verdict(&self) -> Verdict {
         match self.failures.count() {
             0 if self.unknown.are_too_many(self.seeds) || self.unknown.ends_search() => Verdict::Unknown,
+            0 if self.endless_messages().is_some() => Verdict::Unknown,
             0 => Verdict::Valid,
             _ if self.failures.has_confirmed() => Verdict::Invalid,
             _ => Verdict::Unknown,

@@ -29,7 +29,7 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
-use std::{io, iter, mem, thread};
+use std::{io, iter, thread};
 
 pub(crate) use self::choose::Measurement;
 pub(crate) use self::coverage::{Coverage, IdleNetwork};
@@ -112,6 +112,8 @@ pub(crate) enum Found<S> {
     Failure { failure: Box<FoundFailure>, summary: Option<S> },
     /// Two runs of a seed differ.
     Difference { seed: u64, difference: String },
+    /// The nodes of a seed send without end.
+    Endless { seed: u64, summary: Option<S> },
 }
 
 /// Runs the seeds, and adds each to `findings`, which stay valid after an error.
@@ -128,7 +130,7 @@ pub(crate) fn search<O: Observer>(
     if runner.driver() == Driver::Traced && options.shares_starts {
         copy_check::check(runner, &seeds.swarm, options.first_seed);
     }
-    let state = Mutex::new(State { findings, found: Vec::new(), next: 0, has_refusal: false });
+    let state = Mutex::new(State { findings, found: Vec::new(), next: 0, reported: Gaps::default() });
     let search = Search { runner, seeds, options, observer, started, state };
     thread::scope(|scope| {
         let others: Vec<_> = (1..options.jobs).map(|_| scope.spawn(|| search.run_seeds())).collect();
@@ -142,6 +144,7 @@ pub(crate) fn search<O: Observer>(
     let mut found = search.state.into_inner().expect("no thread panicked").found;
     if !options.keeps_going {
         // Other threads can have found more before they saw the first failure.
+        found.sort_by_key(|found| matches!(found, Found::Endless { .. }));
         found.truncate(1);
     }
     Ok(found)
@@ -161,8 +164,14 @@ struct State<'a, S> {
     found: Vec<Found<S>>,
     /// The index in the shard of the first seed that no thread has taken.
     next: u64,
-    /// Whether a seed had a wrong refusal.
-    has_refusal: bool,
+    /// The gaps for which a seed has got a report.
+    reported: Gaps,
+}
+
+impl<S> State<'_, S> {
+    fn has_failed(&self) -> bool {
+        self.findings.failures.count() > 0 || !self.found.is_empty()
+    }
 }
 
 impl<'a, O: Observer> Search<'a, O> {
@@ -183,7 +192,7 @@ impl<'a, O: Observer> Search<'a, O> {
     /// Returns the seed with this index in the shard; `None` if the search is over.
     fn seed(&self, index: u64) -> Option<u64> {
         let Options { first_seed, shard, seeds_max, time_max, keeps_going, .. } = self.options;
-        let has_failed = self.state().findings.failures.count() > 0;
+        let has_failed = self.state().has_failed();
         if (has_failed && !keeps_going)
             || self.runner.is_stopped()
             || self.state().findings.unknown.ends_search()
@@ -286,19 +295,23 @@ impl<'a, O: Observer> Search<'a, O> {
         // The report is written without the lock, so the rank that decides on it is reserved first.
         let rank = kind.as_deref().and_then(|kind| self.state().findings.failures.add(kind, seed));
         let is_new_unknown = self.state().findings.unknown.add(&run.world, &run.results);
-        let refusal = self.first_refusal(run);
+        let gaps = self.new_gaps(run);
         let needs_report =
-            is_new_unknown || refusal.is_some() || (tried.failure.is_some() && self.reports_failure(rank));
+            is_new_unknown || !gaps.is_empty() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
         let shown = Combined::of_test(&run.world, plan);
 
         let mut state = self.state();
+        let is_endless = gaps.iter().any(|gap| matches!(gap, Gap::Endless(_)));
+        state.findings.gaps.extend(gaps.iter().map(|gap| match gap {
+            Gap::Endless(_) => gap.clone(),
+            _ => gap.in_seed(seed, references.report.as_deref()),
+        }));
         state.findings.add_seed(&tried, shown);
         if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
         }
-        state.findings.gaps.extend(refusal.map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
@@ -323,15 +336,21 @@ impl<'a, O: Observer> Search<'a, O> {
         self.observer.on_seed(&ended, state.findings).unwrap_or_else(|error| self.runner.stop(error));
         if is_new_failure {
             state.found.extend(Found::new(tried, difference, summary));
+        } else if is_endless {
+            state.found.push(Found::Endless { seed, summary });
         }
     }
 
-    /// Returns the wrong refusal of a test, unless an earlier seed had one or a seed has failed.
-    fn first_refusal<'r>(&self, run: &'r Run) -> Option<&'r Gap> {
-        let gap = run.results.wrong_refusal.as_ref()?;
+    /// Returns the gaps of a test whose kind no earlier seed had. After a failure, they need no report.
+    fn new_gaps(&self, Run { world, results, .. }: &Run) -> Gaps {
+        let mut gaps = Gaps::default();
+        gaps.extend(
+            results.endless_gap(world.settings().seed).into_iter().chain(results.gaps.iter().cloned()),
+        );
         let mut state = self.state();
-        let is_first = !mem::replace(&mut state.has_refusal, true);
-        if is_first && state.findings.failures.count() == 0 { Some(gap) } else { None }
+        gaps.retain(|gap| !state.reported.contains(gap) && state.findings.failures.count() == 0);
+        state.reported.extend(gaps.clone());
+        gaps
     }
 
     /// Whether a failed seed gets a report. `rank` is 1 for the first seed of its kind of failure.

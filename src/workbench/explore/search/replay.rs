@@ -145,7 +145,7 @@ impl Rank {
         match results.verdict {
             Verdict::Invalid => Self::Failed,
             _ if world.settings().recovery != plan.settings.recovery => Self::Undecided,
-            _ if results.failure.is_some() || results.wrong_refusal.is_some() => Self::Suspect,
+            _ if results.failure.is_some() || !results.gaps.is_empty() => Self::Suspect,
             Verdict::Unknown => Self::Undecided,
             Verdict::Valid if gap_of_run(world, plan).is_some() => Self::Weak,
             Verdict::Valid => Self::Passed,

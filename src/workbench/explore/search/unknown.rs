@@ -66,7 +66,7 @@ impl UnknownGroup {
     fn gap(&self) -> Option<Gap> {
         let cause = self.cause.as_deref()?;
         match cause.strip_prefix(LIMIT) {
-            Some(STORM_LIMIT | LOOP_LIMIT) => Some(Gap::of_endless(self.seed)),
+            Some(STORM_LIMIT | LOOP_LIMIT) => Some(Gap::of_endless(self.seed, "")),
             _ => (cause == UNDECIDED).then(|| Gap::of_undecided(self.seed)),
         }
     }
@@ -223,10 +223,9 @@ fn cause_of_lack(kinds: &[String]) -> String {
     format!("only no successful {}", kinds.join(", "))
 }
 
-/// Names the reason that the report of an unknown test states first, without nodes, times and counts.
+/// Names the main reason of an unknown test, without nodes, times and counts.
 fn cause(results: &Results) -> String {
-    let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
-    match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
+    match results.main_reason() {
         Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
             Some(FailureKind::Limit(name)) => format!("{LIMIT}{name}"),
             kind => kind.map(|kind| Signature::Failure(kind).to_string()).unwrap_or_default(),

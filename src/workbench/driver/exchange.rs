@@ -1,0 +1,120 @@
+//! Finds nodes that send without end in real time, by an experiment after the test.
+//!
+//! The times in a journal do not show the cause of a message: fast timers look like a chain, and a busy machine breaks a
+//! real one. So the nodes first run on without clients, and then without any input. Their messages are endless if one link
+//! is busy all the time, and stops without the input. A timer that sends by itself does not stop. A timer that starts after
+//! each response does, but it is too slow to keep a link busy.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use serde::Deserialize;
+
+use crate::json::text::excerpt;
+use crate::time::Duration;
+use crate::workbench::environment::journal::{Address, BodyHeader};
+use crate::workbench::text::format::thousands;
+use crate::workbench::verdict::endless::DEADLINE_MIN;
+
+/// Each part of the experiment has up to this number of periods. Few retries have a shorter period.
+const PERIODS: usize = 10;
+pub(super) const PERIOD: Duration = DEADLINE_MIN;
+
+/// The mean number of requests in a period of a busy link. A timer would need an interval below 5 ms.
+const BUSY_REQUESTS: usize = 20;
+
+/// Whether the nodes get each other's messages in a period.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Input {
+    Delivered,
+    Withheld,
+}
+
+/// The requests of a period by their sender and receiver: their number, and the type of the last one.
+#[derive(Default)]
+pub(super) struct Requests(BTreeMap<(usize, Address), (usize, String)>);
+
+#[derive(Deserialize)]
+struct Message<'a> {
+    dest: &'a str,
+    body: BodyHeader,
+}
+
+impl Requests {
+    /// Counts a line that a node wrote.
+    pub(super) fn add(&mut self, node: usize, line: &[u8]) {
+        if let Ok(Message { dest, body }) = serde_json::from_slice(line)
+            && let Some(dest) =
+                Address::parse(dest).filter(|dest| !dest.is_client() && body.in_reply_to.is_none())
+        {
+            let (count, kind) = self.0.entry((node, dest)).or_default();
+            (*count, *kind) = (*count + 1, body.kind);
+        }
+    }
+}
+
+/// Runs the experiment. Returns a node that sends without end, and the evidence.
+pub(super) fn find_endless(
+    mut run_period: impl FnMut(Input) -> io::Result<Requests>,
+) -> io::Result<Option<(usize, String)>> {
+    // The first period delivers the messages that the latency of the test has delayed.
+    run_period(Input::Delivered)?;
+    let Requests(mut busy) = run_period(Input::Delivered)?;
+    for periods in 1..PERIODS {
+        if busy.is_empty() {
+            return Ok(None);
+        }
+        let Requests(next) = run_period(Input::Delivered)?;
+        busy.retain(|link, (count, _)| {
+            next.get(link).is_some_and(|(added, _)| {
+                *count += added;
+                *count > periods * BUSY_REQUESTS
+            })
+        });
+    }
+    let Some((link, (count, kind))) = busy.into_iter().max_by_key(|(_, (count, _))| *count) else {
+        return Ok(None);
+    };
+
+    let mut empty_periods = 0;
+    for _ in 0..PERIODS {
+        empty_periods += usize::from(!run_period(Input::Withheld)?.0.contains_key(&link));
+        if 2 * empty_periods > PERIODS {
+            let ((node, dest), count, kind) = (link, thousands(count), excerpt(&kind));
+            let evidence = format!(
+                "after the test, n{node} sent {dest} {count} messages in a second, such as {kind:?}, and stopped only without input"
+            );
+            return Ok(Some((node, evidence)));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each function returns the number of requests in a period, from the number of that period.
+    fn is_endless(delivered: fn(usize) -> usize, withheld: fn(usize) -> usize) -> bool {
+        let mut period = 0;
+        let found = find_endless(|input| {
+            period += 1;
+            let mut requests = Requests::default();
+            for _ in 0..if input == Input::Delivered { delivered(period) } else { withheld(period) } {
+                requests.add(0, br#"{"src":"n0","dest":"n1","body":{"type":"gossip"}}"#);
+            }
+            Ok(requests)
+        });
+        found.unwrap().is_some()
+    }
+
+    #[test]
+    fn only_a_busy_link_that_needs_input_is_endless() {
+        assert!(is_endless(|_| BUSY_REQUESTS, |_| 0));
+        assert!(is_endless(|_| 500, |period| if period % 3 == 0 { 50 } else { 0 }), "with retries");
+        assert!(!is_endless(|_| 500, |_| 500), "a fast timer");
+        assert!(!is_endless(|_| BUSY_REQUESTS / 2, |_| 0), "a call after each sleep");
+        assert!(!is_endless(|period| if period % 5 == 2 { 5_000 } else { 0 }, |_| 0), "bursts");
+        assert!(!is_endless(|period| if period < PERIODS { 500 } else { 0 }, |_| 0), "an exchange that ends");
+    }
+}

@@ -1,0 +1,106 @@
+//! The rule for the requests whose failure a fault can explain.
+
+use std::collections::BTreeSet;
+
+use super::calls::CallIndex;
+use super::logged;
+use super::reach::reached_nodes;
+use crate::time::{Duration, Instant};
+use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Interval;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::nemesis::Window;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::world::World;
+
+/// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits
+/// for a timeout. A high latency extends it.
+const RECOVERY: Duration = Duration::from_secs(5);
+
+pub(super) fn recovery_time(settings: &Settings) -> Duration {
+    settings.stretched(RECOVERY * settings.search.time_scale.0)
+}
+
+/// What is known about the faults of a history.
+#[derive(Clone, Copy)]
+pub(super) enum Faults<'a> {
+    /// Any failure can have a fault as its reason.
+    Unknown,
+    /// Each fault can affect each node.
+    Listed(&'a [Window]),
+    OfTest(&'a World),
+}
+
+/// See the [module](self).
+pub(super) struct Excuses<'a> {
+    recovery: Duration,
+    /// The faults that had an effect, each with the nodes that it can affect. `None` if the faults are unknown.
+    faults: Option<Vec<(&'a Window, Option<BTreeSet<usize>>)>>,
+    /// The node and the time of each exception, and of each call that a service has ignored.
+    mistakes: BTreeSet<(usize, Instant)>,
+}
+
+impl<'a> Excuses<'a> {
+    pub(super) fn new(faults: Faults<'a>, settings: &Settings) -> Self {
+        let (windows, world) = match faults {
+            Faults::Unknown => (None, None),
+            Faults::Listed(windows) => (Some(windows), None),
+            Faults::OfTest(world) => (Some(world.faults()), Some(world)),
+        };
+        let with_nodes =
+            |window: &'a Window| (window, world.map(|world| reached_nodes(world, &window.action)));
+        // A correct node responds in spite of duplicates and late messages.
+        let can_disturb = |window: &&Window| {
+            window.has_effect() && !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
+        };
+        Self {
+            recovery: recovery_time(settings),
+            faults: windows.map(|windows| windows.iter().filter(can_disturb).map(with_nodes).collect()),
+            mistakes: world.map(mistakes).unwrap_or_default(),
+        }
+    }
+
+    /// Whether a mistake of the node explains the failure of a request, so that neither a fault nor an election does.
+    ///
+    /// `code` is that of the error response, if there was one.
+    pub(super) fn is_mistake(&self, node: usize, request: Interval, code: Option<ErrorCode>) -> bool {
+        matches!(
+            code,
+            Some(ErrorCode::NODE_NOT_FOUND | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)
+        ) || self
+            .mistakes
+            .range((node, request.invoked)..)
+            .next()
+            .is_some_and(|&(first, at)| first == node && at <= request.completed)
+    }
+
+    /// Whether a fault, or the recovery from it, can make a request fail on a correct node.
+    pub(super) fn has_fault(&self, node: usize, request: Interval, code: Option<ErrorCode>) -> bool {
+        // A node that calls no other node can still refuse requests, for example because heartbeats are missing.
+        let is_refusal = !matches!(code, None | Some(ErrorCode::TIMEOUT | ErrorCode::CRASH));
+        let affects = |(window, nodes): &(&Window, Option<BTreeSet<usize>>)| {
+            window.from <= request.completed
+                && window.to.is_none_or(|ended| request.invoked < ended + self.recovery)
+                && (is_refusal || nodes.as_ref().is_none_or(|nodes| nodes.contains(&node)))
+        };
+        self.faults.as_ref().is_none_or(|faults| faults.iter().any(affects))
+    }
+}
+
+/// See [`Excuses::mistakes`].
+fn mistakes(world: &World) -> BTreeSet<(usize, Instant)> {
+    let mut mistakes = BTreeSet::from_iter(logged::exceptions(world));
+    if world.has_calls_to_services() && world.journal().is_complete() {
+        // A service responds at once, also if a fault then drops the response. It ignores an unknown type.
+        let index = CallIndex::of(world);
+        let ignored = world.journal().entries().iter().filter(|entry| {
+            matches!(entry.dest, Address::Service(_))
+                && entry.arrival().is_some()
+                && index.header(entry.index()).msg_id.is_some()
+                && index.responses(entry).is_empty()
+        });
+        mistakes.extend(ignored.filter_map(|call| Some((call.src.node()?, call.sent))));
+    }
+    mistakes
+}
