@@ -104,8 +104,12 @@ const REFUSALS: [ErrorCode; 3] = [ErrorCode::TEMPORARILY_UNAVAILABLE, ErrorCode:
 #[test]
 fn only_a_fault_excuses_many_refusals() {
     for code in REFUSALS {
-        let partition = ["partition n0|n1,n2 at 0s for 5s"];
-        for (faults, expected) in [(&partition[..], Verdict::Unknown), (&[], Verdict::Invalid)] {
+        // These nodes send each other no message, so a partition has no effect.
+        for (faults, expected) in [
+            (&["pause n0,n1,n2 at 0s for 0.1s"][..], Verdict::Unknown),
+            (&["partition n0|n1,n2 at 0s for 5s"], Verdict::Invalid),
+            (&[], Verdict::Invalid),
+        ] {
             let (verdict, explanation) =
                 test(&GCounter, settings(4, 100.0, faults), refusing("add", Some(code)));
             assert_eq!(verdict, expected, "{code:?}: {explanation}");

@@ -2,8 +2,9 @@
 //!
 //! The times in a journal do not show the cause of a message: fast timers look like a chain, and a busy machine breaks a
 //! real one. So the nodes first run on without clients, and then without any input. Their messages are endless if one link
-//! is busy all the time, and stops without the input. A timer that sends by itself does not stop. A timer that starts after
-//! each response does, but it is too slow to keep a link busy.
+//! is busy all the time, and stops without the input. A timer that sends by itself does not stop. A loop that sleeps after
+//! each response does, but it is usually too slow to keep a link busy. Links to services do not count, because a correct
+//! node can read many keys after each sleep.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,7 +21,7 @@ use crate::workbench::verdict::endless::DEADLINE_MIN;
 const PERIODS: usize = 10;
 pub(super) const PERIOD: Duration = DEADLINE_MIN;
 
-/// The mean number of requests in a period of a busy link. A timer would need an interval below 5 ms.
+/// The mean number of requests in a period of a busy link. A loop with one call would have to sleep less than 5 ms.
 const BUSY_REQUESTS: usize = 20;
 
 /// Whether the nodes get each other's messages in a period.
@@ -32,7 +33,7 @@ pub(super) enum Input {
 
 /// The requests of a period by their sender and receiver: their number, and the type of the last one.
 #[derive(Default)]
-pub(super) struct Requests(BTreeMap<(usize, Address), (usize, String)>);
+pub(super) struct Requests(BTreeMap<(usize, usize), (usize, String)>);
 
 #[derive(Deserialize)]
 struct Message<'a> {
@@ -44,8 +45,8 @@ impl Requests {
     /// Counts a line that a node wrote.
     pub(super) fn add(&mut self, node: usize, line: &[u8]) {
         if let Ok(Message { dest, body }) = serde_json::from_slice(line)
-            && let Some(dest) =
-                Address::parse(dest).filter(|dest| !dest.is_client() && body.in_reply_to.is_none())
+            && let Some(Address::Node(dest)) = Address::parse(dest)
+            && body.in_reply_to.is_none()
         {
             let (count, kind) = self.0.entry((node, dest)).or_default();
             (*count, *kind) = (*count + 1, body.kind);
@@ -82,7 +83,7 @@ pub(super) fn find_endless(
         if 2 * empty_periods > PERIODS {
             let ((node, dest), count, kind) = (link, thousands(count), excerpt(&kind));
             let evidence = format!(
-                "after the test, n{node} sent {dest} {count} messages in a second, such as {kind:?}, and stopped only without input"
+                "after the test, n{node} sent n{dest} {count} messages in a second, such as {kind:?}, each caused by another one"
             );
             return Ok(Some((node, evidence)));
         }

@@ -231,8 +231,7 @@ impl<'a> Processes<'a> {
         // The test is complete, so a crash does not count.
         let failure = world
             .run_after_test(|world| found = exchange::find_endless(|input| self.run_period(world, input)));
-        if let Some((node, evidence)) = found?.filter(|_| failure.is_none() && !world.is_abandoned()) {
-            let reason = format!("nodes send without end: {evidence}");
+        if let Some((node, reason)) = found?.filter(|_| failure.is_none() && !world.is_abandoned()) {
             world.waits_mut().flood =
                 Some(Failure::new(node, world.now(), FailureKind::Limit(STORM_LIMIT), reason));
         }

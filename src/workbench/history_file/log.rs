@@ -249,7 +249,7 @@ fn check_rest(line: u64, members: &Members, rest: &str) -> Result<(), ReadError>
         return Ok(());
     }
     let remedy = if is_kind("ok") { ", or a tab before further text" } else { "" };
-    let expected = format!("the line to end after its value, such as [key value]{remedy}");
+    let expected = format!("the line to end after one value (write a key and its value as [x 7]){remedy}");
     Err(ReadError::malformed(line, expected, format!("`{}`", excerpt(words.trim_end()))))
 }
 

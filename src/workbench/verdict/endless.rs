@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::calls::CallIndex;
 use super::calls::body::content;
-use super::gap::Gap;
+use super::gap::{Gap, endless_advice};
 use super::{Reason, Results, hops};
 #[cfg(unix)]
 use crate::time::Duration;
@@ -25,14 +25,6 @@ pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
 #[cfg(unix)]
 pub(crate) const DEADLINE_MIN: Duration = Duration::from_millis(100);
 
-/// Returns the next step for nodes of this workload that send without end.
-pub(super) fn advice(workload: &str) -> &'static str {
-    match workload {
-        "broadcast" => "forward a value only if it is new to the node",
-        _ => "look for a message that always causes another one",
-    }
-}
-
 impl Results {
     /// Adds the hops of a flood, and a flood that has not ended the test.
     ///
@@ -46,8 +38,10 @@ impl Results {
 
         let is_real_time = world.waits().is_real_time;
         if is_real_time && self.verdict == Verdict::Valid {
-            self.gaps.push(Gap::Endless(format!("{}; {}", flood.reason, advice(self.workload))));
-        } else if is_real_time || self.verdict == Verdict::Invalid || world.is_abandoned() {
+            self.gaps.push(Gap::Endless(format!("{}; {}", flood.reason, endless_advice(self.workload))));
+        } else if is_real_time {
+            self.flood = Some(format!("nodes send without end: {}", flood.reason));
+        } else if self.verdict == Verdict::Invalid || world.is_abandoned() {
             self.flood = Some(flood.reason.clone());
         } else {
             self.failure = Some(flood.clone());

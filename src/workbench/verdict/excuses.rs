@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::calls::CallIndex;
-use super::logged;
 use super::reach::reached_nodes;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
@@ -37,8 +36,8 @@ pub(super) struct Excuses<'a> {
     recovery: Duration,
     /// The faults that had an effect, each with the nodes that it can affect. `None` if the faults are unknown.
     faults: Option<Vec<(&'a Window, Option<BTreeSet<usize>>)>>,
-    /// The node and the time of each exception, and of each call that a service has ignored.
-    mistakes: BTreeSet<(usize, Instant)>,
+    /// The node and the time of each call that a service has ignored.
+    ignored_calls: BTreeSet<(usize, Instant)>,
 }
 
 impl<'a> Excuses<'a> {
@@ -57,7 +56,7 @@ impl<'a> Excuses<'a> {
         Self {
             recovery: recovery_time(settings),
             faults: windows.map(|windows| windows.iter().filter(can_disturb).map(with_nodes).collect()),
-            mistakes: world.map(mistakes).unwrap_or_default(),
+            ignored_calls: world.map(ignored_calls).unwrap_or_default(),
         }
     }
 
@@ -65,14 +64,11 @@ impl<'a> Excuses<'a> {
     ///
     /// `code` is that of the error response, if there was one.
     pub(super) fn is_mistake(&self, node: usize, request: Interval, code: Option<ErrorCode>) -> bool {
-        matches!(
+        let is_wrong_code = matches!(
             code,
             Some(ErrorCode::NODE_NOT_FOUND | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)
-        ) || self
-            .mistakes
-            .range((node, request.invoked)..)
-            .next()
-            .is_some_and(|&(first, at)| first == node && at <= request.completed)
+        );
+        is_wrong_code || is_during(&self.ignored_calls, node, request)
     }
 
     /// Whether a fault, or the recovery from it, can make a request fail on a correct node.
@@ -88,19 +84,22 @@ impl<'a> Excuses<'a> {
     }
 }
 
-/// See [`Excuses::mistakes`].
-fn mistakes(world: &World) -> BTreeSet<(usize, Instant)> {
-    let mut mistakes = BTreeSet::from_iter(logged::exceptions(world));
-    if world.has_calls_to_services() && world.journal().is_complete() {
-        // A service responds at once, also if a fault then drops the response. It ignores an unknown type.
-        let index = CallIndex::of(world);
-        let ignored = world.journal().entries().iter().filter(|entry| {
-            matches!(entry.dest, Address::Service(_))
-                && entry.arrival().is_some()
-                && index.header(entry.index()).msg_id.is_some()
-                && index.responses(entry).is_empty()
-        });
-        mistakes.extend(ignored.filter_map(|call| Some((call.src.node()?, call.sent))));
+/// Whether one of these events of nodes happened at `node` during a request.
+pub(super) fn is_during(events: &BTreeSet<(usize, Instant)>, node: usize, request: Interval) -> bool {
+    events.range((node, request.invoked)..).next().is_some_and(|&first| first <= (node, request.completed))
+}
+
+/// A service ignores an unknown type. It responds to other calls at once, also if a fault then drops the response.
+fn ignored_calls(world: &World) -> BTreeSet<(usize, Instant)> {
+    if !world.has_calls_to_services() || !world.journal().is_complete() {
+        return BTreeSet::new();
     }
-    mistakes
+    let index = CallIndex::of(world);
+    let ignored = world.journal().entries().iter().filter(|entry| {
+        matches!(entry.dest, Address::Service(_))
+            && entry.arrival().is_some()
+            && index.header(entry.index()).msg_id.is_some()
+            && index.responses(entry).is_empty()
+    });
+    ignored.filter_map(|call| Some((call.src.node()?, call.sent))).collect()
 }

@@ -55,21 +55,29 @@ impl Judgement {
         (index, worst)
     }
 
-    /// Checks a history, and then each order of its [`Ties`]. An order that is not valid replaces the history.
+    /// Checks a history, and then each order of its [`Ties`]. An order with a worse verdict replaces the history.
     fn with_ties(history: &mut Vec<Invocation>, check: impl Fn(&[Invocation]) -> Self) -> Self {
         let mut judgement = check(history);
+        if judgement.verdict != Verdict::Valid {
+            return judgement;
+        }
+
         let mut ties = Ties::of(history);
+        let mut worst = None;
         for _ in 0..TIE_CHECKS_MAX {
-            if judgement.verdict != Verdict::Valid || ties.unordered() == 0 {
-                return judgement;
+            if judgement.verdict == Verdict::Invalid || ties.unordered() == 0 {
+                break;
             }
             let ordered = ties.order_next(history);
             let stricter = check(&ordered);
-            if stricter.verdict != Verdict::Valid {
-                (*history, judgement) = (ordered, stricter);
+            if stricter.verdict > judgement.verdict {
+                (worst, judgement) = (Some(ordered), stricter);
             }
         }
-        if judgement.verdict == Verdict::Valid && ties.unordered() > 0 {
+        if let Some(ordered) = worst {
+            *history = ordered;
+        }
+        if judgement.verdict != Verdict::Invalid && ties.unordered() > 0 {
             judgement.notes.push(format!(
                 "for {}, operations with equal times count as concurrent: record more precise times",
                 counted(ties.unordered(), "client")

@@ -4,7 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::endless::advice;
 use super::evidence::NEVER_OBSERVED;
 use super::gap_kind::{GapKind, Place};
 use crate::workbench::environment::fault::Fault;
@@ -97,6 +96,14 @@ pub(crate) enum Gap {
     Recorded(GapKind, String),
 }
 
+/// Returns the next step for nodes of this workload that send without end.
+pub(super) fn endless_advice(workload: &str) -> &'static str {
+    match workload {
+        "broadcast" => "forward a value only if it is new to the node",
+        _ => "look for a message that always causes another one",
+    }
+}
+
 impl Gap {
     /// Returns the gap that the error responses of a valid history show, or the note that it is unknown.
     pub(super) fn of_refusals(
@@ -146,10 +153,10 @@ impl Gap {
 
     /// Returns the gap of a seed that ended because nodes sent without end.
     pub(crate) fn of_endless(seed: u64, workload: &str) -> Self {
-        Self::Endless(format!("nodes sent without end in seed {seed}; {}", advice(workload)))
+        Self::Endless(format!("nodes sent without end in seed {seed}; {}", endless_advice(workload)))
     }
 
-    const fn kind(&self) -> GapKind {
+    pub(super) const fn kind(&self) -> GapKind {
         match self {
             Self::OwnNode => GapKind::OwnNode,
             Self::SkippedBuild => GapKind::SkippedBuild,
@@ -227,8 +234,11 @@ impl Gap {
 
     /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
     pub(crate) const fn is_of_program(&self) -> bool {
-        !matches!(self.kind(), GapKind::EmptyPlan | GapKind::ShortenedPlan)
-            && matches!(self.place(), Place::Test | Place::LastLine | Place::Submission)
+        match self.kind() {
+            GapKind::NoRaceDetector => true,
+            GapKind::EmptyPlan | GapKind::ShortenedPlan => false,
+            kind => matches!(kind.place(), Place::Test | Place::LastLine | Place::Submission),
+        }
     }
 }
 

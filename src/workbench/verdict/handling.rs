@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::excuses::{Excuses, Faults, recovery_time};
+use super::excuses::{Excuses, Faults, is_during, recovery_time};
 use super::gap::Gap;
+use super::logged;
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::text::format::list;
@@ -36,10 +37,13 @@ impl Handling {
         if !failed.is_empty() {
             let (excuses, elected) =
                 (Excuses::new(Faults::OfTest(world), world.settings()), first_election(world));
+            // A node can write an exception that it has handled, so one proves a gap, but never an invalid test.
+            let exceptions = logged::exceptions(world);
             failed.retain(|request| {
                 let (&&EndedRequest { node, interval, .. }, code) = (request, error_code(request));
                 let lacks_leader = interval.invoked < elected && code != Some(ErrorCode::CRASH);
                 excuses.is_mistake(node, interval, code)
+                    || is_during(&exceptions, node, interval)
                     || !(lacks_leader || excuses.has_fault(node, interval, code))
             });
         }

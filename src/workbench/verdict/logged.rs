@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use super::errors::{is_routine, shortened};
 use crate::store::LOGGED_ERROR;
@@ -11,7 +12,7 @@ use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::environment::fault::Group as FaultGroup;
-use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::journal::EventKind;
 use crate::workbench::history::Names;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::log_line::{error_code, has_error_level, without_date};
@@ -123,7 +124,7 @@ fn dropped_responses(world: &World) -> Vec<String> {
 }
 
 /// Returns the node and the time of each exception in a handler.
-pub(super) fn exceptions(world: &World) -> Vec<(usize, Instant)> {
+pub(super) fn exceptions(world: &World) -> BTreeSet<(usize, Instant)> {
     handler_exceptions(world).into_iter().map(|error| (error.node, error.at)).collect()
 }
 
@@ -135,12 +136,8 @@ pub(super) fn describe_exception(world: &World, names: &Names) -> Option<String>
 
 /// Returns the exceptions that a correct node does not write.
 ///
-/// It can write one that it has handled: a timeout, an error of its disk, or a missing file while it starts.
+/// It can write one that it has handled: a failed call, an error of its disk, or a missing file while it starts.
 fn handler_exceptions(world: &World) -> Vec<Error> {
-    let is_timeout = |text: &str| {
-        matches!(error_code(text), Some(ErrorCode::TIMEOUT | ErrorCode::TEMPORARILY_UNAVAILABLE))
-            || ["timeout", "timed out"].iter().any(|words| text.to_lowercase().contains(words))
-    };
     let has_disk_fault = |&Error { node, at, .. }: &Error| {
         let mut faults =
             world.faults().iter().filter(|window| window.fault.kind().group == FaultGroup::Disks);
@@ -149,18 +146,49 @@ fn handler_exceptions(world: &World) -> Vec<Error> {
                 && (window.from..=window.to.unwrap_or(Instant::END)).contains(&at)
         })
     };
-    let is_starting = |&Error { node, at, .. }: &Error| {
-        let entries = world.journal().entries();
-        let mut later = entries[entries.partition_point(|entry| entry.sent < at)..].iter();
-        let next = later.find(|entry| entry.src == Address::Node(node) && entry.dest.is_client());
-        next.is_some_and(|response| response.parse_header().kind == "init_ok")
-    };
 
     let lines = stderr_by_node(world);
-    let exceptions = errors(&lines).filter(|error| error.is_exception && error.class == Class::Bug);
+    let mut exceptions: Vec<_> =
+        errors(&lines).filter(|error| error.is_exception && error.class == Class::Bug).collect();
+    exceptions.retain(|error| !is_of_failed_call(&error.text) && !has_disk_fault(error));
+    if !exceptions.is_empty() {
+        let starts = lines_of_starts(world);
+        exceptions.retain(|error| {
+            !starts.iter().any(|(node, lines)| *node == error.node && lines.contains(&error.line))
+        });
+    }
     exceptions
-        .filter(|error| !is_timeout(&error.text) && !has_disk_fault(error) && !is_starting(error))
-        .collect()
+}
+
+/// Whether the text of an exception describes a timeout or a normal error response.
+fn is_of_failed_call(text: &str) -> bool {
+    // A misspelled name is in quotes, or is "not defined".
+    let has_word = text.split([' ', ':', ',']).any(|word| word.eq_ignore_ascii_case("timeout"));
+    let is_timeout = text.contains("timed out") || (has_word && !text.ends_with("not defined"));
+    !text.starts_with("panic") && (is_timeout || is_routine(error_code(text)))
+}
+
+/// Returns the node and the lines of its stderr for each start, which ends with `init_ok`.
+fn lines_of_starts(world: &World) -> Vec<(usize, Range<usize>)> {
+    let mut starts = Vec::new();
+    // For each node, the lines since its last response to a client.
+    let mut recent = BTreeMap::<usize, Range<usize>>::new();
+    for event in world.journal().events.iter() {
+        match event.kind {
+            EventKind::Stderr { node, .. } => recent.entry(node).or_default().end += 1,
+            EventKind::Send { message } => {
+                let entry = &world.journal().entries()[message];
+                let Some(node) = entry.src.node().filter(|_| entry.dest.is_client()) else { continue };
+                let lines = recent.entry(node).or_default();
+                if entry.parse_header().kind == "init_ok" {
+                    starts.push((node, lines.clone()));
+                }
+                lines.start = lines.end;
+            }
+            _ => {}
+        }
+    }
+    starts
 }
 
 fn errors(lines: &BTreeMap<usize, Stderr<'_>>) -> impl Iterator<Item = Error> {
@@ -364,6 +392,22 @@ mod tests {
                 let texts: Vec<_> = errors.iter().map(|error| (&*error.text, error.is_exception)).collect();
                 assert_eq!(texts, [(expected, true)]);
             }
+        }
+    }
+
+    #[test]
+    fn a_misspelled_timeout_is_no_failed_call() {
+        for text in ["RpcError: timeout", "Error: call timed out", "RpcError: error 20 (key-does-not-exist)"]
+        {
+            assert!(is_of_failed_call(text), "{text}");
+        }
+        for text in [
+            "NameError: name 'election_timeout' is not defined",
+            "TypeError: send() got an unexpected keyword argument 'timeout'",
+            "ReferenceError: timeout is not defined",
+            "panic: error 20: no key",
+        ] {
+            assert!(!is_of_failed_call(text), "{text}");
         }
     }
 

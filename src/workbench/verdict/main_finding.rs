@@ -1,8 +1,9 @@
 //! The most important finding of a test: its name, its count and its next step.
 
+use super::gap::endless_advice;
 use super::line::{Kind, Line, Lines};
 use super::reason::{self, NOTHING_CHECKED};
-use super::{Judgement, Reason, Results, catalog, endless};
+use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
 use crate::workbench::environment::journal::Entry;
@@ -101,7 +102,11 @@ impl Results {
             Reason::Ended(_) => {
                 let failure = self.failure.as_ref()?;
                 let (time, noun) = (self.names.time(failure.at), failure_noun(&failure.kind));
-                let headline = format!("n{} ended the test after {time}: {noun}", failure.node);
+                let headline = if self.has_endless_messages() {
+                    format!("the test ended after {time}: endless messages")
+                } else {
+                    format!("n{} ended the test after {time}: {noun}", failure.node)
+                };
                 main(self.name_failure(failure, world), Some(headline), true)
             }
             Reason::ProtocolError => {
@@ -178,7 +183,7 @@ impl Results {
             (Some(remedy), _) => remedy.to_owned(),
             _ if OWN_CAUSES.contains(&main.name) => return catalog::next_step(main.name, self.workload),
             _ if main.name == NOT_A_MESSAGE => return self.help_for_line(),
-            (_, Reason::Ended(_)) if self.has_endless_messages() => endless::advice(self.workload).to_owned(),
+            (_, Reason::Ended(_)) if self.has_endless_messages() => endless_advice(self.workload).to_owned(),
             _ if may_disagree => AGREE.to_owned(),
             (_, Reason::Unmet(requirement, _)) => requirement.rule().to_owned(),
             _ if shows_calls => return None,

@@ -358,6 +358,7 @@ impl Judgement {
         });
         if let Some(gap) = &self.wrong_refusal {
             json["gaps"] = serde_json::json!([gap]);
+            json["gap_kinds"] = serde_json::json!([gap.kind()]);
         }
         json
     }

@@ -20,7 +20,10 @@ fn check(args: &[&str], input: &str) -> (Option<i32>, String, String) {
 fn without_pauses(process: usize, operations: &[(&str, usize)]) -> String {
     let events = operations.iter().enumerate().flat_map(|(start, (f, value))| {
         [("invoke", start), ("ok", start + 1)].map(|(kind, millis)| {
-            format!("{{:process {process} :type :{kind} :f :{f} :value {value} :time {millis}000000}}\n")
+            format!(
+                "{{:process {process} :type :{kind} :f :{f} :value {value} :time {}}}\n",
+                millis * 1_000_000
+            )
         })
     });
     events.collect()
