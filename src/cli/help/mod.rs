@@ -1,5 +1,6 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
+mod page;
 mod tasks;
 mod words;
 
@@ -18,6 +19,7 @@ use crate::cli::job::options::with_workloads;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, invalid, print, print_styled};
 use crate::services::Service;
+use crate::workbench::text::manual_table::Row;
 use crate::workbench::verdict::catalog;
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;
@@ -33,22 +35,46 @@ pub(in crate::cli) struct HelpArgs {
 struct Topic {
     name: &'static str,
     about: &'static str,
-    text: &'static str,
+    body: Body,
+}
+
+#[derive(Clone, Copy)]
+enum Body {
+    Plain(&'static str),
+    /// A page of the manual.
+    Page(&'static str),
+    /// The names in these rows of a page.
+    Names(fn() -> Vec<Row>),
+}
+
+impl Topic {
+    fn print(&self) -> io::Result<()> {
+        let mut screen = Screen::of_stdout(false).unwrap_or_else(Screen::of_pipe);
+        match self.body {
+            Body::Plain(text) => return print(text.as_bytes()),
+            Body::Page(page) => page::add(&mut screen, page),
+            Body::Names(rows) => words::add_names(&mut screen, &rows()),
+        }
+        print_styled(&screen.finish())
+    }
 }
 
 const SERVICES: Topic = Topic {
     name: "services",
     about: "Requests of lin-kv, seq-kv, lww-kv and lin-tso",
-    text: include_str!("services.txt"),
+    body: Body::Plain(include_str!("services.txt")),
 };
 
-const ERRORS: Topic =
-    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") };
+const ERRORS: Topic = Topic {
+    name: "errors",
+    about: "Error codes and their meanings",
+    body: Body::Plain(include_str!("errors.txt")),
+};
 
 const AGREE: Topic = Topic {
     name: "agree",
     about: "Assertions in a node: agree!, always! and sometimes!",
-    text: include_str!("agree.txt"),
+    body: Body::Plain(include_str!("agree.txt")),
 };
 
 /// Further names of [`AGREE`].
@@ -60,28 +86,28 @@ const TOPICS: [Topic; 8] = [
     Topic {
         name: "data",
         about: "The folder for state that survives a kill",
-        text: include_str!("data.txt"),
+        body: Body::Plain(include_str!("data.txt")),
     },
     AGREE,
     Topic {
         name: "workload",
         about: "A program with your own requests, and your rules for their responses",
-        text: include_str!("../../../docs/own-workload.md"),
+        body: Body::Page(include_str!("../../../docs/own-workload.md")),
     },
     Topic {
         name: "project",
         about: "messenger.toml: your node, its build, and defaults for flags",
-        text: include_str!("project.txt"),
+        body: Body::Plain(include_str!("project.txt")),
     },
     Topic {
         name: "verdicts",
-        about: "Each finding, with its usual cause and next step",
-        text: catalog::PAGE,
+        about: "The names of all findings; `help NAME` gives the usual cause and next step",
+        body: Body::Names(|| catalog::rows().collect()),
     },
     Topic {
         name: "glossary",
         about: "The words in Messenger's output; `help WORD` explains one",
-        text: words::GLOSSARY,
+        body: Body::Names(|| words::glossary().collect()),
     },
 ];
 
@@ -186,6 +212,8 @@ pub(in crate::cli) fn run(
 
     if let Some(text) = topic_help(&topic, &mut program, all) {
         print(text.as_bytes())?;
+    } else if let Some(topic) = find_topic(&topic) {
+        topic.print()?;
     } else {
         let text = words::help(&topic, Screen::of_stdout(false));
         print_styled(&text.ok_or_else(|| invalid(format!("no help for {topic}")))?)?;
@@ -214,14 +242,16 @@ fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload])
         return Some(subcommand.render_long_help().to_string());
     }
     // `lin-kv` is both a workload and a service.
-    if let Some(workload) = all.iter().find(|workload| workload.name() == topic) {
-        return Some(format!("{}\nSee also:\n{}", manual(*workload), topic_list("help ")));
+    let workload = all.iter().find(|workload| workload.name() == topic)?;
+    Some(format!("{}\nSee also:\n{}", manual(*workload), topic_list("help ")))
+}
+
+fn find_topic(name: &str) -> Option<Topic> {
+    if Service::ALL.map(Service::name).contains(&name) {
+        return Some(SERVICES);
     }
-    if Service::ALL.map(Service::name).contains(&topic) {
-        return Some(SERVICES.text.to_owned());
+    if ASSERTIONS.contains(&name) {
+        return Some(AGREE);
     }
-    if ASSERTIONS.contains(&topic) {
-        return Some(AGREE.text.to_owned());
-    }
-    TOPICS.iter().find(|known| known.name == topic).map(|known| known.text.to_owned())
+    TOPICS.into_iter().find(|topic| topic.name == name)
 }

@@ -1,13 +1,14 @@
 //! The help for a word on a screen: a finding, such as `lost`, or a term of the glossary, such as `time scale`.
 
 use crate::cli::print::screen::Screen;
+use crate::cli::print::shell::program_name;
 use crate::cli::print::text::Text;
 use crate::workbench::text::manual_table::{self, Row};
 use crate::workbench::verdict::catalog;
 
-pub(super) const GLOSSARY: &str = include_str!("../../../docs/glossary.md");
+const GLOSSARY: &str = include_str!("../../../docs/glossary.md");
 
-fn glossary() -> impl Iterator<Item = Row> {
+pub(super) fn glossary() -> impl Iterator<Item = Row> {
     manual_table::rows(GLOSSARY, "| word | meaning |")
 }
 
@@ -18,6 +19,17 @@ pub(super) fn names() -> impl Iterator<Item = String> {
 
 pub(super) fn hyphenated(term: &str) -> String {
     term.replace(' ', "-")
+}
+
+/// Lists the names of rows below the heading of each section.
+pub(super) fn add_names(screen: &mut Screen, rows: &[Row]) {
+    for section in rows.chunk_by(|row, next| row.section == next.section) {
+        let names: Vec<_> = section.iter().copied().flat_map(Row::names).collect();
+        screen.line(section[0].section);
+        screen.paragraph("", &names.join(", "));
+        screen.line("");
+    }
+    screen.line(&format!("`{} help NAME` explains one of them.", program_name()));
 }
 
 /// Returns what the manual says about one of the [`names`]. A name can have several meanings.

@@ -47,6 +47,11 @@ impl Screen {
         Self { columns, rows: rows.max(ROWS) - 1, text: Text::default(), height: 0 }
     }
 
+    /// Returns a screen of the usual width, for prose in a pipe.
+    pub(in crate::cli) fn of_pipe() -> Self {
+        Self::new(COLUMNS, ROWS)
+    }
+
     /// Returns a screen that breaks no line, for a pipe.
     pub(in crate::cli) fn unlimited() -> Self {
         Self::new(usize::MAX, usize::MAX)

@@ -41,12 +41,12 @@ pub(crate) fn rows(page: &'static str, start: &'static str) -> impl Iterator<Ite
     })
 }
 
-fn cells(line: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn cells(line: &str) -> impl Iterator<Item = &str> {
     line.trim_matches('|').split('|').map(str::trim)
 }
 
 /// Replaces each `[text](target)` with its text.
-fn without_links(mut rest: &str) -> String {
+pub(crate) fn without_links(mut rest: &str) -> String {
     let mut plain = String::new();
     while let Some((before, after)) = rest.split_once("](") {
         plain.extend(before.rsplit_once('[').into_iter().flat_map(<[_; 2]>::from));

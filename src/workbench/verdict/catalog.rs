@@ -3,7 +3,7 @@
 use crate::workbench::text::manual_table::{self, Row};
 
 /// The page. Its tables of findings start with [`HEADER`].
-pub(crate) const PAGE: &str = include_str!("../../../docs/verdicts.md");
+const PAGE: &str = include_str!("../../../docs/verdicts.md");
 
 const HEADER: &str = "| finding | meaning | usual cause | next step |";
 
@@ -16,7 +16,7 @@ const CYCLES: [&str; 5] = ["G0", "G1c", "G-single-item", "G-nonadjacent-item", "
 /// Each suffix has its own row.
 const SUFFIXES: [&str; 2] = ["-process", "-realtime"];
 
-fn rows() -> impl Iterator<Item = Row> {
+pub(crate) fn rows() -> impl Iterator<Item = Row> {
     manual_table::rows(PAGE, HEADER)
 }
 

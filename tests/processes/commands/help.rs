@@ -1,10 +1,13 @@
 //! Help, errors and colours of the command line.
 
+use std::collections::BTreeSet;
+use std::fs;
+
 use messenger::workbench::test_cluster::TestCluster;
 use messenger::{Answer, Duration, ErrorCode, handler_fn};
 use serde_json::Value;
 
-use crate::support::{INIT, INIT_OK, folder, messenger, run, run_text};
+use crate::support::{INIT, INIT_OK, folder, messenger, repository, run, run_text};
 
 fn output(args: &[&str]) -> (Option<i32>, String, String) {
     run_text(messenger(args), b"")
@@ -264,5 +267,64 @@ fn no_other_topic_hides_a_term_of_the_glossary() {
     for term in terms {
         let (_, help, error) = output(&["help", term]);
         assert!(help.lines().any(|line| line.starts_with(&format!("{term} ("))), "{term}: {help}{error}");
+    }
+}
+
+/// Returns the labels in a source file: up to three words at the start of a text, before a colon or its subject.
+fn labels(source: &str) -> Vec<String> {
+    let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let texts = code
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .flat_map(|line| line.split('"').skip(1).step_by(2));
+    let label = |text: &str| {
+        let (start, _) = text.trim_start().split_once(": ")?;
+        let words = start.split(" {").next()?.split(" of").next()?;
+        let is_plain =
+            !words.is_empty() && words.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b' ');
+        (is_plain && words.split(' ').count() <= 3).then(|| words.to_owned())
+    };
+    texts.filter_map(label).collect()
+}
+
+#[test]
+fn each_label_of_a_summary_has_a_help() {
+    /// These texts are errors, parts of a sentence, or patterns for the stderr of nodes.
+    const OTHERS: [&str; 4] = ["messenger", "expected", "is damaged", "unknown consistency model"];
+
+    let mut paths = [
+        "workbench/checker",
+        "workbench/verdict",
+        "workbench/events/calls",
+        "workbench/report/summary.rs",
+        "cli/print",
+    ]
+    .map(|path| repository().join("src").join(path))
+    .to_vec();
+    let mut found =
+        BTreeSet::from(["why", "note", "help", "repeat with", "violated models"].map(str::to_owned));
+    while let Some(path) = paths.pop() {
+        if path.file_stem().is_some_and(|name| name == "tests") {
+            continue;
+        }
+        match fs::read_dir(&path) {
+            Ok(entries) => paths.extend(entries.map(|entry| entry.unwrap().path())),
+            Err(_) => found.extend(labels(&fs::read_to_string(path).unwrap())),
+        }
+    }
+    assert!(found.contains("lost value") && found.len() > 20, "{found:?}");
+
+    found.retain(|label| !OTHERS.contains(&&**label) && output(&["help", label]).0 != Some(0));
+    assert!(found.is_empty(), "{found:?}");
+}
+
+#[test]
+fn no_topic_has_markup() {
+    for topic in ["workload", "verdicts", "glossary", "project", "errors", "services", "data", "agree"] {
+        let (_, text, _) = output(&["help", topic]);
+        assert!(text.len() > 500, "{topic}: {text}");
+        for markup in ["](", "```", "| ---", "\n#", "**", ".md"] {
+            assert!(!text.contains(markup), "{topic} has {markup:?}: {text}");
+        }
     }
 }

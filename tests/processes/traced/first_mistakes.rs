@@ -200,5 +200,5 @@ fn a_summary_names_the_help_for_its_anomaly() {
     let summary = run_in(&folder, "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 5", 1);
     assert!(summary.contains(" help nonlinearizable\n"), "{summary}");
     assert!(run_in(&folder, "help nonlinearizable", 0).contains("usual cause: A read from a replica"));
-    assert!(run_in(&folder, "help verdicts", 0).contains("`G1b`"));
+    assert!(run_in(&folder, "help verdicts", 0).contains(" G1b,"));
 }
