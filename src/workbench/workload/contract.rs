@@ -329,11 +329,13 @@ pub struct Headline {
     pub(crate) sentence: String,
     /// Sentences that prove the first example.
     pub(crate) proof: Vec<String>,
+    /// The key of that example, if a response can have many keys.
+    pub(crate) key: Option<Box<str>>,
 }
 
 impl Headline {
     pub(super) const fn new(name: &'static str, sentence: String) -> Self {
-        Self { name, sentence, proof: Vec::new() }
+        Self { name, sentence, proof: Vec::new(), key: None }
     }
 
     /// Creates a headline such as `2 of 5 final reads are wrong`. `verbs` has the singular and the plural.

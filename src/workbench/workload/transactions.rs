@@ -318,7 +318,7 @@ impl Finding for IsolationResults {
         let name = finding.anomaly.name();
         let loss = if self.lost.is_some() { "an acknowledged append is missing: " } else { "" };
         let sentence = format!("{loss}the transactions have {} of {name}", counted(finding.total, "case"));
-        Some(Headline { name, sentence, proof: self.summary_and_proof()?.1.to_vec() })
+        Some(Headline { name, sentence, proof: self.summary_and_proof()?.1.to_vec(), key: None })
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {

@@ -66,10 +66,14 @@ impl<'a> Describer<'a> {
                 "two messages are at {offset}: {other_message} ({other_source} of {other}) and {message} ({source} of \
                  {operation})"
             ),
-            Kind::Duplicate => format!(
-                "message {message} was sent once, but is at {other_offset} ({other_source} of {other}) and at {offset} \
-                 ({source} of {operation})"
-            ),
+            Kind::Duplicate => {
+                let first_send = case.witness.message.and_then(|message| self.logs.facts(message).first_send);
+                let sent = if first_send.is_some() { " was sent once, but" } else { "" };
+                format!(
+                    "message {message}{sent} is at {other_offset} ({other_source} of {other}) and at {offset} ({source} of \
+                     {operation})"
+                )
+            }
             Kind::LostWrite => format!(
                 "message {message} at {offset} was acknowledged ({operation}), but no poll returned it, although \
                  {other_message} at {other_offset} was polled ({other})"

@@ -40,7 +40,8 @@ impl Calls {
         let operations = wrong_operations(world, results);
         let Some(&wrong) = operations.first() else { return Vec::new() };
         let index = results.call_index(world);
-        let messages = Messages::new(world, index);
+        let messages =
+            Messages::new(world, index, results.finding.headline().and_then(|headline| headline.key));
 
         // The wrong operation is first, so it gets the messages that several operations share.
         let mut described = BTreeSet::new();
@@ -71,7 +72,7 @@ impl Calls {
 #[cfg(feature = "internals")]
 pub fn messages_of_operations(world: &World) -> Vec<Vec<(usize, bool)>> {
     let index = crate::workbench::verdict::calls::CallIndex::of(world);
-    let messages = Messages::new(world, &index);
+    let messages = Messages::new(world, &index, None);
     (0..world.history().len()).map(|operation| messages.unfolded(operation)).collect()
 }
 

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::fold::fold;
 use crate::json::text::{beginning, excerpt};
@@ -51,6 +52,8 @@ pub(super) struct Messages<'a> {
     entries: &'a [Entry],
     index: &'a CallIndex,
     exchanges: Vec<Exchange<'a>>,
+    /// The key that the finding is about. A shortened object keeps it.
+    key: Option<Box<str>>,
 }
 
 /// A message of the operation.
@@ -65,9 +68,9 @@ struct Shown {
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn new(world: &'a World, index: &'a CallIndex) -> Self {
+    pub(super) fn new(world: &'a World, index: &'a CallIndex, key: Option<Box<str>>) -> Self {
         let entries = world.journal().entries();
-        Self { world, entries, index, exchanges: exchanges(entries, index) }
+        Self { world, entries, index, exchanges: exchanges(entries, index), key }
     }
 
     /// Returns no steps if the journal lacks the request.
@@ -282,6 +285,16 @@ impl<'a> Messages<'a> {
         (0..self.entries.len()).filter(is_unassigned).collect()
     }
 
+    fn shortened_to_key(&self, value: &Value) -> String {
+        let has_other_keys = value.as_object().is_some_and(|object| object.len() > 1);
+        match self.key.as_deref().and_then(|key| Some((key, value.get(key)?))) {
+            Some((key, entry)) if has_other_keys && value.to_string().chars().count() > VALUE_MAX => {
+                format!("{{{}:{},…}}", Value::from(key), shortened(entry))
+            }
+            _ => shortened(value),
+        }
+    }
+
     /// Formats a body as `cas key="sum" from=1 to=2`.
     fn describe(&self, message: usize) -> String {
         let fields = without_ids(&self.entries[message].body).into_iter().flatten();
@@ -291,7 +304,7 @@ impl<'a> Messages<'a> {
 
         let mut text = self.index.header(message).kind.clone();
         for (name, value) in fields {
-            let _ = write!(text, " {name}={}", shortened(&value));
+            let _ = write!(text, " {name}={}", self.shortened_to_key(&value));
         }
         beginning(&text, BODY_MAX).into_owned()
     }
@@ -301,7 +314,7 @@ const fn remark(text: String) -> Step {
     Step { time_us: None, messages: Vec::new(), is_certain: true, text }
 }
 
-fn shortened(value: &serde_json::Value) -> String {
+fn shortened(value: &Value) -> String {
     let mut text: Vec<char> = value.to_string().chars().collect();
     if text.len() > VALUE_MAX {
         text.splice(VALUE_MAX / 2..text.len() - VALUE_MAX / 2, ['…']);

@@ -8,10 +8,12 @@ use super::sockets;
 use super::unique::Unique;
 use crate::time::Instant;
 use crate::workbench::checker::question::{Mark, Missed};
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::relay::body::is_socket_body;
+use crate::workbench::text::format::Seconds;
 
 /// Maximum other elements that are searched in messages. Each one takes a pass over the journal.
 const OTHERS_MAX: usize = 16;
@@ -135,6 +137,9 @@ impl<'a> Search<'a> {
             return None;
         }
 
+        if let Some(why) = self.given_up(incoming, last) {
+            return Some(why);
+        }
         let end = match last.arrival() {
             Some(_) => ", after the read".to_owned(),
             None => format!("; no later message to {node} has this number"),
@@ -147,6 +152,34 @@ impl<'a> Search<'a> {
             evidence.describe_delivery(last)
         );
         Some(self.cause(sentence, Some(last)).with_remedy(evidence.retry(Some(last))))
+    }
+
+    /// States that the sender of the `last` message has tried several times, and has stopped before the fault ended.
+    fn given_up(&self, incoming: &[&Entry], last: &Entry) -> Option<Why> {
+        let Self { evidence, node, .. } = *self;
+        let fault = &evidence.world.faults()[last.fault.filter(|_| last.is_lost())?];
+        let tries = incoming.iter().filter(|entry| entry.src == last.src).count();
+        // A kill can have ended the retries, and a full journal lacks the later ones.
+        let may_have_more = evidence.last_kill(last.src, last.sent, Instant::END).is_some()
+            || !evidence.world.journal().is_complete();
+        if tries < 2 || fault.fault != Fault::Partition || may_have_more {
+            return None;
+        }
+
+        let sentence = format!(
+            "{} sent {} to {node} in the field `{}` {tries} times, last at {}; {}, and lasted {} longer; {} then stopped: no \
+             later message to {node} has this number",
+            last.src,
+            self.missed.name,
+            self.field(last)?,
+            evidence.time(last.sent),
+            evidence.describe_delivery(last),
+            Seconds(Instant::START + (fault.to? - last.sent)),
+            last.src,
+        );
+        let remedy =
+            "send each value again until the receiver acknowledges it, without a limit on the attempts";
+        Some(self.cause(sentence, Some(last)).with_remedy(Some(remedy)))
     }
 
     /// States that faults stopped the segments and datagrams to the node during the add.

@@ -205,10 +205,9 @@ impl Finding for kafka::KafkaResults {
 
     fn headline(&self) -> Option<Headline> {
         let (kind, findings) = self.anomalies.first_key_value()?;
-        Some(Headline::new(
-            kind.name(),
-            format!("the logs have {} of {kind}", counted(findings.total, "case")),
-        ))
+        let sentence = format!("the logs have {} of {kind}", counted(findings.total, "case"));
+        let key = findings.listed.first().map(|anomaly| anomaly.key.clone());
+        Some(Headline { key, ..Headline::new(kind.name(), sentence) })
     }
 
     /// An operation has the same index in the checker's input as in the history.
