@@ -49,6 +49,8 @@ struct Template {
     /// The command that builds the program, if it needs one.
     build: Option<&'static str>,
     program: &'static str,
+    /// The folder for the sources of further programs, if all exercises share one project.
+    programs: Option<&'static str>,
     /// The command that measures the throughput of an optimised build.
     bench: &'static str,
     /// The sentence in the README that describes how to switch on retries.
@@ -90,6 +92,7 @@ impl Language {
                 // With `CARGO_TARGET_DIR`, the tests would run the program of an earlier build.
                 build: Some("cargo build --target-dir target"),
                 program: "target/debug/{name}",
+                programs: Some("src/bin"),
                 bench: "cargo build --release --target-dir target && messenger bench --bin target/release/{name}",
                 retry: "Set `ATTEMPTS` in `src/lib.rs` to 100.",
                 kv: include_str!("new/rust/kv.txt"),
@@ -103,6 +106,7 @@ impl Language {
                 }],
                 build: None,
                 program: "./node.py",
+                programs: None,
                 bench: "messenger bench",
                 retry: "Set `RETRY_EVERY` in `node.py` to 0.5.",
                 kv: include_str!("new/python/kv.txt"),
@@ -120,6 +124,7 @@ impl Language {
                 ],
                 build: Some("go build"),
                 program: "./{name}",
+                programs: None,
                 bench: "messenger bench",
                 retry: "Set `retryEvery` in `main.go` to `500 * time.Millisecond`.",
                 kv: include_str!("new/go/kv.txt"),
@@ -129,6 +134,7 @@ impl Language {
                 files: &[File { path: "node.js", about: "the node", text: include_str!("new/js/node.js") }],
                 build: None,
                 program: "./node.js",
+                programs: None,
                 bench: "messenger bench",
                 retry: "Set `RETRY_EVERY` in `node.js` to 500.",
                 kv: include_str!("new/js/kv.txt"),
@@ -197,10 +203,17 @@ fn create_node(folder: &Path, lang: Language, args: &NewArgs) -> io::Result<()> 
 /// What the project file is for.
 const PROJECT_ABOUT: &str = "the program to test, and defaults for flags";
 
+const PROGRAMS_ABOUT: &str = "# A source in this folder with the name of a workload, such as g-counter.rs, is the program for that workload.";
+
+/// The sentence in the README about the program of the next exercise, unless the project has [`Template::programs`].
+const NEXT_FOLDER: &str = "The counter has its own `read`, so it needs a node of its own: `messenger new ../4-counter --lang {lang}`.";
+
 impl Template {
     fn project_file(&self) -> String {
         let build = self.build.map(|build| format!("build = \"{build}\"\n")).unwrap_or_default();
-        include_str!("new/messenger.toml.txt").replace("{bin}", self.program).replace("{build}", &build)
+        let programs = self.programs.map(|folder| format!("\n{PROGRAMS_ABOUT}\nprograms = \"{folder}\"\n"));
+        let keys = build + &programs.unwrap_or_default();
+        include_str!("new/messenger.toml.txt").replace("{bin}", self.program).replace("{build}", &keys)
     }
 
     fn readme(&self) -> String {
@@ -217,6 +230,10 @@ impl Template {
         let builds = self.build.map(|build| format!(", and run `{build}` first")).unwrap_or_default();
         include_str!("new/README.md.txt")
             .replace("{files}", &files)
+            .replace(
+                "{next}",
+                self.programs.map_or(NEXT_FOLDER, |_| include_str!("new/rust/next.txt").trim_end()),
+            )
             .replace("{builds}", &builds)
             .replace("{kv}", self.kv.trim_end())
             .replace("{bench}", self.bench)

@@ -14,6 +14,7 @@ use super::interrupt::{catch_signals, check_signal};
 use super::store::Store;
 use crate::cli::job::options;
 use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::project::Programs;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::{print, print_note, print_styled, verdict_status};
@@ -25,7 +26,7 @@ use crate::workbench::processes::Program;
 /// The pipes and the log of one node, and those of a profiler.
 const OPEN_FILES: u64 = 16;
 
-pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>, programs: &Programs) -> io::Result<ExitCode> {
     let settings = args.settings()?;
     if cfg!(debug_assertions) {
         print_note(
@@ -36,7 +37,7 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let workload = settings.mix.workload();
     let store = Store::new(&args.store.path);
     let folder = store.create_report(workload)?;
-    let candidates = candidates(args, own, &settings, &folder)?;
+    let candidates = candidates(args, own, programs, &settings, &folder)?;
     let total_time = candidates.iter().map(|_| settings.time_limit).sum();
     if args.flamegraph {
         for note in candidates.iter().filter_map(|candidate| bench::missing_symbols(&candidate.program.path))
@@ -61,6 +62,7 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
 fn candidates(
     args: &BenchArgs,
     own: OwnNode<'_>,
+    programs: &Programs,
     settings: &Settings,
     folder: &Path,
 ) -> io::Result<Vec<Candidate>> {
@@ -76,7 +78,10 @@ fn candidates(
 
     let workload = settings.mix.workload().name();
     let mut first = match &args.bin {
-        Some(path) => CommandLine { path: options::program(path.clone()), args: Vec::new() },
+        Some(path) => CommandLine {
+            path: options::program(programs.of(workload).unwrap_or_else(|| path.clone())),
+            args: Vec::new(),
+        },
         None => CommandLine { path: env::current_exe()?, args: own.arguments(workload) },
     };
     first.args.extend_from_slice(&args.args);

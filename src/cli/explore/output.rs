@@ -150,6 +150,8 @@ impl<'a> Output<'a> {
         run.copy_logs(&folder.join("node-logs"))?;
         let mut outcome = Outcome::of(&report);
         outcome.subject = Some(self.program.record());
+        let task = self.search.task.as_ref().map(|task| &*task.name);
+        outcome.searched_task = task.or_else(|| self.last?.exercise()).map(str::to_owned);
         if let (Some(last), Size::Original, None) = (self.last, size, report.cut_short) {
             let is_other = last.finding().is_some_and(|name| outcome.finding.as_deref() != Some(name));
             let is_other = is_other || outcome.verdict != Status::Invalid || run.world.history().is_empty();

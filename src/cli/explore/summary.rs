@@ -62,7 +62,7 @@ pub(super) struct SummaryFile<'a> {
 impl<'a> SummaryFile<'a> {
     pub(super) fn new(args: &'a ExploreArgs, line: &CommandLine<'_>) -> Self {
         let path = args.summary.as_deref();
-        let build = path.and_then(|_| checksum(&program_files(&args.job)));
+        let build = path.and_then(|_| checksum(&program_files(&args.job, line)));
         Self { path, search: Search::common_flags(line), shard: args.shard, build }
     }
 
@@ -87,8 +87,12 @@ impl<'a> SummaryFile<'a> {
 }
 
 /// Returns the program of the nodes, and its arguments that are files, such as a script.
-fn program_files(job: &JobArgs) -> Vec<PathBuf> {
-    let program = job.bin.clone().or_else(|| env::current_exe().ok());
+fn program_files(job: &JobArgs, line: &CommandLine<'_>) -> Vec<PathBuf> {
+    let program = line
+        .programs()
+        .of(job.load.workload.0.name())
+        .or_else(|| job.bin.clone())
+        .or_else(|| env::current_exe().ok());
     let arguments = job.positional.iter().chain(&job.args).map(PathBuf::from);
     program.into_iter().chain(arguments).filter(|path| path.is_file()).collect()
 }

@@ -56,7 +56,8 @@ impl Grader<'_> {
             bin.replace("{name}", &task.name)
                 .replace("{workload}", workload.rsplit('/').next().unwrap_or_default())
         };
-        let program = self.args.bin.as_ref().map(fill_in);
+        let own_program = self.line.programs().of(&workload).map(|path| path.to_string_lossy().into_owned());
+        let program = own_program.or_else(|| self.args.bin.as_ref().map(fill_in));
         let mut attempt =
             Attempt { grader: self, submission, program, gaps: self.line.gaps(&self.line.flags) };
         let on_path = attempt.program_on_path();

@@ -71,7 +71,8 @@ impl Test {
 
         if args.suite_name() == SUITE {
             flags = Flags::default().with("--task", task.number());
-        } else if !task.limits.is_empty() || !task.requirements.is_empty() {
+        } else if !task.limits.is_empty() || !task.requirements.is_empty() || task.short_time_limit.is_some()
+        {
             flags = flags.with("--rules", task.rules());
         }
         let flags = flags
@@ -82,6 +83,7 @@ impl Test {
         if let Some(count) = task.seeds.filter(|count| !(1..=SEEDS_MAX).contains(count)) {
             return Err(invalid(format!("seeds: expected 1 to {SEEDS_MAX}, found {count}")));
         }
+        task::short_time_limit(task)?;
         // A task with `--seed` or `--plan` describes one test, so only its own `seeds` adds more.
         let settings = world.settings();
         let (first, default, count) = if own.has("--seed") || own.has("--plan") {

@@ -15,7 +15,7 @@ use super::guesses::{as_test, has_option, suggestion, with_two_hyphens};
 use super::nodes::is_own_node;
 use super::options::{self, NO_PROJECT, NameOrPath};
 use super::own_node::OwnNode;
-use super::project::{self, Project};
+use super::project::{self, Programs, Project};
 use super::short_help::shorten;
 use super::{guesses, result_files, short_command};
 use crate::args::missing_equals_sign;
@@ -151,6 +151,11 @@ impl<'a> CommandLine<'a> {
         gaps
     }
 
+    /// The programs that the project has for single workloads.
+    pub(in crate::cli) const fn programs(&self) -> &Programs {
+        &self.project.programs
+    }
+
     /// Names the key of the project file that has turned virtual time off.
     pub(in crate::cli) fn key_of_real_time(&self) -> Option<String> {
         self.project.time.key_of_real_time()
@@ -201,7 +206,7 @@ impl<'a> CommandLine<'a> {
     }
 
     fn short_command(&self, program: &str, subcommand: &str, flags: &Flags) -> Option<String> {
-        let short = short_command::in_project(&self.project, subcommand, flags)?;
+        let short = short_command::in_project(&self.project, subcommand, &self.programs().with_main(flags))?;
         Some(self.in_project_folder([format!("{program} {subcommand} {short}")]))
     }
 

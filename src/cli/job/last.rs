@@ -27,7 +27,7 @@ pub(in crate::cli) struct Last<'a> {
     /// A line that names the last failure.
     pub(in crate::cli) heading: String,
     pub(in crate::cli) failed_test: Job<'a>,
-    /// All tests of its task, which run if it passes.
+    /// All tests of its task, which run if it passes. If they have its [seed](Job::repeated_seed), they replace it.
     pub(in crate::cli) task: Option<Job<'a>>,
 }
 
@@ -47,7 +47,12 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let failed_test = failed.job(&given, line)?;
     let task = failed.job_of_task(&given, line)?;
     if task.is_none()
-        && let Some(gap) = gap_of_task(&failed.test, &failed.flags, &failed_test.program, line)?
+        && let Some(gap) = gap_of_task(
+            &failed.test,
+            &failed.flags.chain(&failed.searched_task()),
+            &failed_test.program,
+            line,
+        )?
     {
         line.add_gap_of_pass(gap);
     }
@@ -130,18 +135,45 @@ impl Failed {
     }
 
     /// Returns the job of the test's task, if that has further tests, and no given flag selects others.
-    ///
-    /// It includes the failed seed, because a plan has only the operations that the node with the bug got.
     fn job_of_task<'a>(&self, given: &Flags, line: &CommandLine<'a>) -> io::Result<Option<Job<'a>>> {
         let leaves_virtual_time = self.test.was_virtual() && !given.has("--sim");
         if task::selects_seeds(given) || leaves_virtual_time {
             return Ok(None);
         }
-        let Some(flags) = task::all_tests(&self.flags, self.test.outcome.task_tests.as_ref()) else {
+        let searched = self.searched_task();
+        let is_of_search = !searched.is_empty();
+        let flags = if is_of_search { searched } else { self.flags.clone() };
+        let Some(flags) = task::all_tests(&flags, self.test.outcome.task_tests.as_ref()) else {
             return Ok(None);
         };
-        let job = self.job_with(flags, given, line)?;
-        job.check(line).map(|()| (job.count() > 1).then_some(job))
+
+        let mut job = self.job_with(flags, given, line)?;
+        job.check(line)?;
+        // The seed gives the failed test again, and also the operations that the node with the bug never got.
+        let is_own_test = |seed: &u64| {
+            let offset = job.offset_of(*seed);
+            // An earlier version can have had a longer test for this seed.
+            let is_as_long = || {
+                let millis = job.plan_of(offset).settings.time_limit.as_secs_f64() * 1e3;
+                millis.round() >= self.test.outcome.time_limit_ms.round()
+            };
+            self.test.was_virtual()
+                && !is_of_search
+                && !self.flags.has("--plan")
+                && offset < job.count()
+                && is_as_long()
+        };
+        job.repeated_seed = self.test.outcome.seed.filter(is_own_test);
+        Ok((is_of_search || job.count() > 1).then_some(job))
+    }
+
+    /// Returns the flag of the task for which a search has found the failure.
+    fn searched_task(&self) -> Flags {
+        self.test
+            .outcome
+            .searched_task
+            .iter()
+            .fold(Flags::default(), |flags, task| flags.with("--task", task))
     }
 
     /// Resolves recorded flags. The given ones win.

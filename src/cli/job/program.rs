@@ -54,7 +54,7 @@ impl<'a> Program<'a> {
     ) -> io::Result<Self> {
         let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..line.own };
         Ok(Self {
-            bin: args.bin.clone().map(program),
+            bin: args.bin.clone().map(|bin| program(line.programs().of(plan.workload.name()).unwrap_or(bin))),
             own: own.for_test(plan.workload.name(), &plan.settings),
             args: [&args.positional[..], &args.args].concat(),
             workload: plan.workload,

@@ -117,6 +117,15 @@ impl RecordedTest {
         self.outcome.flags.iter().any(|word| word == "--plan" || word.starts_with("--plan="))
     }
 
+    /// The exercise that the test or its search was for.
+    pub(in crate::cli) fn exercise(&self) -> Option<&str> {
+        let Outcome { searched_task, flags, .. } = &self.outcome;
+        searched_task
+            .as_ref()
+            .or_else(|| flags.iter().skip_while(|word| *word != "--task").nth(1))
+            .map(String::as_str)
+    }
+
     pub(in crate::cli) const fn was_virtual(&self) -> bool {
         self.subject.is_virtual
     }

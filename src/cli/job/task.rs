@@ -11,6 +11,7 @@ use super::nodes::names_nodes;
 use super::options::{JobArgs, is_setting};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
+use crate::time::Duration;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite, Task};
 use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::Gap;
@@ -129,6 +130,22 @@ pub(super) fn of(flags: &Flags) -> io::Result<Option<Task>> {
 /// Returns the number of tests of a task, unless an option sets it.
 pub(in crate::cli) fn test_count(task: &Task, is_virtual: bool) -> u64 {
     if is_virtual { task.seeds.unwrap_or(DEFAULT_SEEDS) } else { 1 }
+}
+
+/// Returns the time limit of a task's short tests, if it has any.
+pub(in crate::cli) fn short_time_limit(task: &Task) -> io::Result<Option<Duration>> {
+    let convert = |seconds: f64| match std::time::Duration::try_from_secs_f64(seconds) {
+        Ok(limit) if limit.as_millis() > 0 => Ok(limit.into()),
+        _ => Err(invalid(format!("short-time-limit: expected at least 0.001 seconds, found {seconds}"))),
+    };
+    task.short_time_limit.map(convert).transpose()
+}
+
+/// Whether the test of a seed is short in virtual time. Of any consecutive seeds of a task, two are whole.
+///
+/// From [`FIRST_SEED`] on, these are the first and the last one, which has the long partition.
+pub(super) fn is_short(task: &Task, seed: u64) -> bool {
+    seed.checked_rem(test_count(task, true)).is_some_and(|rest| rest > FIRST_SEED)
 }
 
 /// Whether flags replace the seeds of a task or a plan.

@@ -1,5 +1,6 @@
 //! A job: the tests of `messenger test` for one task or one plan.
 
+use std::cmp::Ordering;
 use std::io;
 use std::path::Path;
 
@@ -18,6 +19,7 @@ use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Action, PlannedFault};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
 use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::verdict::gap::{Gap, Gaps};
@@ -34,6 +36,10 @@ pub(in crate::cli) struct Job<'a> {
     source: TestSource,
     pub(in crate::cli) seeds: TestSeeds<'a>,
     pub(in crate::cli) task: Option<Exercise>,
+    /// The time limit of the task's short tests, unless a flag or a plan has replaced it.
+    short_time_limit: Option<Duration>,
+    /// The seed of the last failure, if the job has it. That test runs first.
+    pub(in crate::cli) repeated_seed: Option<u64>,
     /// Whether a grade runs this job, for one seed of a task.
     is_graded: bool,
     /// See [`TestArgs::task_tests`]. A repetition keeps it.
@@ -127,7 +133,18 @@ impl<'a> Job<'a> {
             overlap_handlers(&mut plan, &program);
         }
 
+        let has_own_limit = flags.has("--plan") || (flags.has("--task") && flags.has("--time-limit"));
+        let short_time_limit = match &task {
+            Some(exercise) if program.is_virtual && !has_own_limit => task::short_time_limit(&exercise.task)?,
+            _ => None,
+        };
+        // The printed commands name the program that runs.
+        let own_program = line.programs().of(plan.workload.name());
+        let flags = own_program.map_or_else(|| flags.clone(), |path| flags.with("--bin", path));
+
         Ok(Self {
+            short_time_limit: short_time_limit.filter(|&limit| limit < plan.settings.time_limit),
+            repeated_seed: None,
             seeds: TestSeeds::new(count, &plan, &program, &flags),
             program,
             plan,
@@ -205,7 +222,7 @@ impl<'a> Job<'a> {
         gaps.extend(purpose::gap_of_run(world, &self.plan));
         gaps.extend(Gap::of_late_response(world));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
-        if self.is_graded && !allows_idle_faults {
+        if self.is_graded && !allows_idle_faults && self.short_limit_of(world.settings().seed).is_none() {
             let is_from_search = self.plan.origin.is_from_search();
             gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
         }
@@ -231,9 +248,44 @@ impl<'a> Job<'a> {
         self.plan.origin.is_from_search() || self.earlier().is_some_and(RecordedTest::is_reduced)
     }
 
-    /// Returns the plan of each test.
+    /// Returns the time limit of the test of a seed, if it is a short one.
+    pub(in crate::cli) fn short_limit_of(&self, seed: u64) -> Option<Duration> {
+        self.short_time_limit
+            .filter(|_| self.task.as_ref().is_some_and(|exercise| task::is_short(&exercise.task, seed)))
+    }
+
+    /// Returns the plan of each test, in the order in which they run.
     pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
-        (0..self.count()).map(|number| self.plan.with_later_seed(number))
+        let first = self.repeated_seed.map_or(0, |seed| self.offset_of(seed));
+        let others = (0..self.count()).filter(move |&offset| offset != first);
+        [first].into_iter().chain(others).map(|offset| self.plan_of(offset))
+    }
+
+    /// Returns the position of a seed in that order, from 1.
+    pub(in crate::cli) fn number_of(&self, seed: u64) -> u64 {
+        let offset = self.offset_of(seed).min(self.count() - 1);
+        match self.repeated_seed.map(|first| offset.cmp(&self.offset_of(first))) {
+            Some(Ordering::Equal) => 1,
+            Some(Ordering::Less) => offset + 2,
+            Some(Ordering::Greater) | None => offset + 1,
+        }
+    }
+
+    pub(super) const fn offset_of(&self, seed: u64) -> u64 {
+        seed.wrapping_sub(self.plan.settings.seed)
+    }
+
+    pub(super) fn plan_of(&self, offset: u64) -> Plan {
+        let mut plan = self.plan.with_later_seed(offset);
+        if let Some(limit) = self.short_limit_of(plan.settings.seed) {
+            // A short test has as many faults as a whole one, so that one of them is as likely to hit its last operations.
+            let Settings { time_limit, fault_interval, .. } = &mut plan.settings;
+            let micros =
+                fault_interval.as_micros().saturating_mul(limit.as_micros()) / time_limit.as_micros();
+            (*time_limit, *fault_interval) =
+                (limit, Duration::from_micros(micros).max(Duration::from_millis(1)));
+        }
+        plan
     }
 
     /// Returns the flags that resolve to the test of one seed.

@@ -123,16 +123,32 @@ fn run_last(runner: &mut Runner<'_>, last: &Last<'_>) -> io::Result<u8> {
         return run_one(runner, &last.failed_test);
     };
 
-    runner.scope = Scope::BeforeTask;
-    let status = runner.run(&last.failed_test)?;
-    if status != 0 {
-        return Ok(status);
+    let tests = |count| counted(usize::try_from(count).unwrap_or(usize::MAX), "test");
+    if task.repeated_seed.is_some() {
+        runner.announce(&format!(
+            "if it passes, the task goes on with its other {}",
+            tests(task.count() - 1)
+        ))?;
+    } else {
+        runner.scope = Scope::BeforeTask;
+        let status = runner.run(&last.failed_test)?;
+        if status != 0 {
+            return Ok(status);
+        }
+        runner.announce(&if last.failed_test.task.is_some() {
+            format!(
+                "this test meets the rules of task {}; its {} follow",
+                exercise.label(),
+                tests(task.count())
+            )
+        } else {
+            format!(
+                "the test of the search has passed; task {} follows, with {}",
+                exercise.label(),
+                tests(task.count())
+            )
+        })?;
     }
-    runner.announce(&format!(
-        "this test meets the rules of task {}; its {} tests follow",
-        exercise.label(),
-        task.count()
-    ))?;
     let status = run_task(runner, task, exercise)?;
     runner.print_repetition().map(|()| status)
 }

@@ -46,7 +46,7 @@ pub(super) struct Judged {
 impl PendingTest<'_> {
     /// The number of the test in its job, from 1.
     pub(super) fn number(&self) -> u64 {
-        self.plan.settings.seed.wrapping_sub(self.job.plan.settings.seed).min(self.job.count() - 1) + 1
+        self.job.number_of(self.plan.settings.seed)
     }
 
     /// Ends with an error as soon as the test `is_needless`.

@@ -262,7 +262,7 @@ impl<'a> Runner<'a> {
         }
 
         // The shared heading names a range of seeds, so a later test names its own before its summary.
-        if self.is_quiet() && seed != job.plan.settings.seed {
+        if self.is_quiet() && (seed != job.plan.settings.seed || job.repeated_seed.is_some()) {
             self.show(&self.heading(job, seed, 1))?;
         }
         self.conclude(job, ended, &new)
@@ -307,7 +307,8 @@ impl<'a> Runner<'a> {
         outcome.subject = Some(job.program.record());
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
-        outcome.is_repetition = self.args.last && self.scope != Scope::Task;
+        outcome.is_repetition =
+            self.args.last && (self.scope != Scope::Task || job.repeated_seed == Some(seed));
         outcome.is_shortened |= plan.origin.extent == Extent::Shortened;
         if outcome.verdict == Status::Valid
             && let Some(exercise) = &job.task
@@ -321,7 +322,12 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(self.args.graded_gap.clone().unwrap_or_default());
             outcome.gaps.extend(job.gaps_of_run(&world));
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
-            self.combine(job, number, Combined::of_test(&world, &plan), replay, &mut outcome);
+            let mut shown = Combined::of_test(&world, &plan);
+            if job.short_limit_of(seed).is_some() {
+                // A short test can show an effect, but need not.
+                shown.unobserved.clear();
+            }
+            self.combine(job, number, shown, replay, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
@@ -380,7 +386,8 @@ impl<'a> Runner<'a> {
 
     /// Prints a repetition that has passed before its task, or keeps it for `--json`.
     fn pass_repetition(&mut self, job: &Job<'_>, Ended { mut outcome, folder, .. }: Ended) -> io::Result<u8> {
-        let lasting = outcome.gaps.iter().filter(|gap| gap.needs_one_test());
+        // The task does not have the faults of a search, so it cannot disprove the gaps of that test.
+        let lasting = outcome.gaps.iter().filter(|gap| gap.needs_one_test() || job.task.is_none());
         self.repetition_gaps.extend(lasting.map(|gap| gap.in_seed(job.plan.settings.seed, None)));
         if self.args.json {
             outcome.report = Some(page(&folder));
@@ -415,8 +422,13 @@ impl<'a> Runner<'a> {
         // the summary, which then must not end with the line of a success.
         let late_signal = if is_complete { check_signal() } else { Ok(()) };
 
+        // `--last --json` prints this test after the others of its task.
+        let is_kept =
+            self.args.json && self.scope == Scope::Task && outcome.is_repetition && outcome.is_passed();
         if self.args.json {
-            self.print_json(&mut outcome, &folder)?;
+            if !is_kept {
+                self.print_json(&mut outcome, &folder)?;
+            }
             for gap in new.iter().filter(|gap| gap.is_of_run()) {
                 print_note(&gap.line());
             }
@@ -442,6 +454,11 @@ impl<'a> Runner<'a> {
             } else if earlier.has_repeated_a_plan() {
                 print_note(&"only one plan has passed: search again for other failures");
             }
+        }
+        if is_kept {
+            outcome.report = Some(page(&folder));
+            self.repetition = Some(outcome);
+            return Ok(0);
         }
         // A crash makes the test invalid, but has exit status 255, as in Maelstrom.
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })

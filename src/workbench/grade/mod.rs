@@ -89,6 +89,9 @@ pub struct Task {
     pub(crate) requirements: Requirements,
     /// Number of tests in virtual time, each with the next seed.
     pub(crate) seeds: Option<u64>,
+    /// The time limit in seconds of all but the first and the last of these tests.
+    #[serde(rename = "short-time-limit")]
+    pub(crate) short_time_limit: Option<f64>,
     pub(crate) points: Option<Points>,
     /// Whether the faults can miss a correct solution, such as a counter that uses only a service.
     #[serde(skip)]
@@ -270,13 +273,18 @@ impl Task {
         Some(self.number().trim_end_matches(char::is_alphabetic)).filter(|group| !group.is_empty())
     }
 
-    /// Returns the name, the limits and the requirements as the JSON of a task.
+    /// Returns the name, the limits, the requirements and the short tests as the JSON of a task.
     pub(crate) fn rules(&self) -> String {
         // JSON has no infinity.
         let finite = |bound: Option<f64>| bound.map(|bound| bound.clamp(f64::MIN, f64::MAX));
         let limit = |Limit { what, value, max, min }: &Limit| json!({"what": what, "value": value, "max": finite(*max), "min": finite(*min)});
         let limits: Value = self.limits.iter().map(limit).collect();
-        json!({"name": self.name, "about": "", "limit": limits, "require": self.requirements}).to_string()
+        let mut rules =
+            json!({"name": self.name, "about": "", "limit": limits, "require": self.requirements});
+        if let Some(seconds) = self.short_time_limit {
+            (rules["seeds"], rules["short-time-limit"]) = (json!(self.seeds), json!(seconds));
+        }
+        rules.to_string()
     }
 
     /// Returns why a valid test fails a limit or a requirement.

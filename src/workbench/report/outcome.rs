@@ -101,6 +101,9 @@ pub(crate) struct Outcome {
     /// The tests of the task, if this failure is one of several, and its suite is not that of `test --task`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) task_tests: Option<TaskTests>,
+    /// The exercise of the search that has found this test. `--last` goes on with its tests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) searched_task: Option<String>,
     /// The gap of a repetition without these tests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) gap_of_last: Option<Gap>,

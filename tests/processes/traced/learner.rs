@@ -65,12 +65,42 @@ fn a_wrong_fix_never_passes_and_a_right_one_passes_its_task() {
     // Nine attempts outlast each partition but the longest.
     shell.edit("\nRETRY_EVERY = None", "\nRETRY_EVERY = 0.5");
     shell.edit("while True:", "for _ in range(9):");
-    assert!(shell.run_and_paste("messenger test --last", 1).contains("its 8 tests follow"));
+    assert!(shell.run_and_paste("messenger test --last", 1).contains("goes on with its other 7 tests"));
 
     shell.edit("for _ in range(9):", "while True:");
     let screen = shell.run_and_paste("messenger test --last --strict", 0);
     assert!(screen.ends_with("task 3c-broadcast: passed 8 tests\n"), "{screen}");
     assert!(shell.run_and_paste("messenger explore --seeds 2", 0).starts_with("using task 3c, because"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_wrong_fix_after_a_search_fails_its_task_and_is_explained() {
+    let Some(shell) = Shell::new() else { return };
+    shell.run("messenger explore --task 3c --jobs 1 --shrink 3", 1);
+    shell.edit("\nRETRY_EVERY = None", "\nRETRY_EVERY = 0.5");
+    shell.edit("while True:", "for _ in range(9):");
+    let screen = shell.run("messenger test --last", 1).split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in ["9 times, last at", "s longer;", "without a limit on the attempts"] {
+        assert!(screen.contains(part), "{screen}");
+    }
+
+    shell.edit("for _ in range(9):", "while True:");
+    assert!(shell.run("messenger test --last", 0).contains("passed 8 tests"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_last_failure_of_a_task_runs_first_and_only_once() {
+    let Some(shell) = Shell::new() else { return };
+    shell.edit(r#"request["body"]["echo"]"#, "'wrong'");
+    shell.run("messenger test --task 1 --seed 2", 1);
+    shell.edit("'wrong'", r#"request["body"]["echo"]"#);
+    let seeds = shell.run("messenger test --last | sed -n 's/^testing.*; seed //p'", 0);
+    assert_eq!(seeds, "2\n1\n3\n");
+
+    let json = shell.run("messenger test --last --json 2> /dev/null", 0);
+    assert!(json.lines().count() == 1 && json.contains(r#""seed":2"#), "{json}");
 }
 
 #[test]

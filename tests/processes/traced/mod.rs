@@ -5,6 +5,7 @@ mod daily_work;
 mod defaults;
 mod evidence;
 mod excuses;
+mod exercises;
 mod failures;
 mod fairness;
 mod first_mistakes;

@@ -11,7 +11,7 @@ use crate::cli::job::options::{NO_PROJECT, options_in_plan};
 use crate::cli::job::roles::Role;
 
 /// The keys that select the program. Only `bin` is a flag.
-const PROGRAM: [&str; 3] = ["bin", "args", "build"];
+const PROGRAM: [&str; 4] = ["bin", "args", "build", "programs"];
 
 /// Returns all keys.
 pub(in crate::cli::job) fn all(program: &Command) -> Vec<&str> {
@@ -84,7 +84,7 @@ impl<'a> Given<'a> {
         let has_node_args = self.has_separator || (self.flags.has(POSITIONAL) && name != "grade");
         is_used_by(name, key)
             && match key {
-                "bin" | "build" => !selects_program(&self.flags),
+                "bin" | "build" | "programs" => !selects_program(&self.flags),
                 "args" => !selects_program(&self.flags) && !has_node_args,
                 _ => self.flag(key).is_some_and(|flag| !self.conflicts_with(flag) && !self.overrides(flag)),
             }

@@ -7,6 +7,7 @@ mod file;
 pub(super) mod keys;
 mod last_task;
 mod place;
+mod programs;
 mod sim;
 
 use std::ffi::OsString;
@@ -20,6 +21,7 @@ use self::build::Build;
 use self::file::{Entry, Value, find};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
+pub(in crate::cli) use self::programs::Programs;
 pub(super) use self::sim::fallback_note;
 use self::sim::{TimeKey, is_auto, is_sim};
 use super::flags::{Flags, NODE_ARGS, POSITIONAL, one_line};
@@ -38,6 +40,7 @@ pub(super) struct Project {
     /// The folder of the file, if the command was typed in a subfolder. This process has entered it.
     pub(super) folder: Option<PathBuf>,
     pub(super) build: Option<Build>,
+    pub(super) programs: Programs,
     /// Why the command can test another program or workload than the user expects.
     pub(super) warnings: Vec<String>,
     pub(super) skips_build: bool,
@@ -133,7 +136,11 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         && given.flags.only(&["--store", POSITIONAL, NODE_ARGS]).is_empty()
         && given.flags.workload_program().is_none();
     let time = TimeKey::of(&entries);
-    Ok((words, Project { folder, build, warnings, skips_build, is_used, selects_nodes, time, all_keys }))
+    let programs = Programs::read(&entries)?;
+    Ok((
+        words,
+        Project { folder, build, programs, warnings, skips_build, is_used, selects_nodes, time, all_keys },
+    ))
 }
 
 /// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.
@@ -165,11 +172,23 @@ fn store_words(entries: &[Entry], folder: &Path) -> io::Result<[OsString; 2]> {
     Ok(["--store".into(), folder.join(store).into()])
 }
 
-/// Whether `--bin` names the project's own program, which can be older than its source.
+/// Whether `--bin` names a program that the build can have made, and that can be older than its source.
 fn skips_build(entries: &[Entry], folder: &Path, flags: &Flags) -> bool {
-    let typed = flags.value("--bin").and_then(|bin| Path::new(bin).canonicalize().ok());
-    let own = find(entries, "bin").and_then(|bin| folder.join(bin.text().ok()?).canonicalize().ok());
-    own.is_some() && own == typed && find(entries, "build").is_some() && !flags.has("--submissions")
+    let Some(typed) = flags.value("--bin").map(Path::new) else { return false };
+    let bin = find(entries, "bin").and_then(|bin| bin.text().ok());
+    let own = bin.and_then(|bin| folder.join(bin).canonicalize().ok());
+    let is_own = own.is_some() && own == typed.canonicalize().ok();
+
+    // With the project's interpreter, the program is an argument.
+    let args = flags.only(&[POSITIONAL, NODE_ARGS]);
+    let mut files =
+        args.iter().filter_map(|arg| arg.value.as_deref()).map(Path::new).filter(|arg| arg.is_file());
+    let has_own_script = bin.map(Path::new) == Some(typed) && files.any(|file| place::contains(folder, file));
+
+    let is_path = typed.components().count() > 1 || typed.is_file();
+    (is_own || has_own_script || (is_path && place::contains(folder, typed)))
+        && find(entries, "build").is_some()
+        && !flags.has("--submissions")
 }
 
 /// Returns a note if the key `task` applies, and tests another workload than the key `workload` names.
@@ -245,9 +264,10 @@ fn add_keys(
     Ok((words, entries))
 }
 
-/// Refuses `args` and `build` without `bin`, because a test would pass with messenger's own node.
+/// Refuses `args`, `build` and `programs` without `bin`, because a test would pass with messenger's own node.
 fn check_program(entries: &[Entry]) -> io::Result<()> {
-    match (find(entries, "bin"), find(entries, "build").or_else(|| find(entries, "args"))) {
+    match (find(entries, "bin"), ["build", "args", "programs"].into_iter().find_map(|key| find(entries, key)))
+    {
         (Some(bin), _) => bin.text().map(drop),
         (None, Some(entry)) => Err(entry.error("the program is missing: expected the key `bin` too")),
         (None, None) => Ok(()),

@@ -2,7 +2,7 @@
 
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{self, Path, PathBuf};
+use std::path::{self, Component, Path, PathBuf};
 use std::{env, io};
 
 use clap::{Command, ValueHint};
@@ -23,6 +23,17 @@ pub(super) fn has_file(folder: &Path) -> bool {
 pub(super) fn above(folder: &Path) -> Option<PathBuf> {
     let folder = env::current_dir().ok()?.join(folder);
     folder.ancestors().skip(1).find(|folder| folder.join(PROJECT_FILE).is_file()).map(Path::to_owned)
+}
+
+/// Whether a file is in a folder or below it, by its name or behind a link. The file need not exist.
+pub(super) fn contains(folder: &Path, file: &Path) -> bool {
+    let (Ok(folder), Ok(file)) = (Path::new(".").join(folder).canonicalize(), path::absolute(file)) else {
+        return false;
+    };
+    let parent = file.ancestors().skip(1).find_map(|parent| parent.canonicalize().ok());
+    let is_named_inside =
+        file.starts_with(&folder) && !file.components().any(|part| part == Component::ParentDir);
+    is_named_inside || parent.is_some_and(|parent| parent.starts_with(&folder))
 }
 
 /// Whether the file of a folder belongs to the user. In a folder such as `/tmp`, another user could choose the build.

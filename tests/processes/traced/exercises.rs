@@ -1,0 +1,112 @@
+//! From an edit to an answer: short tests, a program for each workload, stale programs, and true explanations.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::evidence::results;
+use super::gaps::stdout;
+use crate::support::{numbered_folder, python, run_in};
+
+/// Responds to echo, and keeps logs. With `zero`, each polled message is 0. With `skips`, a long poll omits one of key 12.
+const NODE: &str = "
+import json, sys
+logs = {}
+for line in sys.stdin:
+    message = json.loads(line)
+    body, fields = message['body'], {}
+    kind = body['type']
+    if kind == 'echo': fields['echo'] = body['echo']
+    elif kind == 'send':
+        fields['offset'] = len(logs.setdefault(body['key'], []))
+        logs[body['key']].append(0 if 'zero' in sys.argv else body['msg'])
+    elif kind == 'poll':
+        polled = fields['msgs'] = {key: list(enumerate(logs.get(key, [])))[start:] for key, start in body['offsets'].items()}
+        if 'skips' in sys.argv and len(polled) > 10 and len(polled.get('12', [])) > 3: del polled['12'][2]
+    elif kind == 'list_committed_offsets': fields['offsets'] = {}
+    response = dict(type=kind + '_ok', in_reply_to=body['msg_id'], **fields)
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=response)), flush=True)
+";
+
+/// Creates a project whose build copies each source of `sources` to `out`. Its main program fails.
+fn project() -> Option<PathBuf> {
+    let root = numbered_folder();
+    fs::create_dir(root.join("sources")).unwrap();
+    python(&root.join("sources/echo"), NODE)?;
+    python(&root.join("sources/main"), "\nraise SystemExit(3)")?;
+    let keys =
+        "bin = 'out/main'\nbuild = 'mkdir -p out && cp sources/* out'\nprograms = 'sources'\nsim = true\n";
+    fs::write(root.join("messenger.toml"), keys).unwrap();
+    Some(root)
+}
+
+fn json_lines(root: &Path, command: &str) -> Vec<Value> {
+    stdout(root, command, "--json", 0).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[test]
+fn a_workload_tests_its_own_program_as_long_as_it_has_a_source() {
+    let Some(root) = &project() else { return };
+    for command in ["test --task 1", "grade --task 1", "explore -w echo --seeds 1"] {
+        run_in(root, &format!("{command} --strict"), 0);
+    }
+
+    python(&root.join("sources/echo"), &NODE.replace("= body['echo']", "= 'wrong'"));
+    assert!(run_in(root, "test --task 1", 1).contains(" test --task 1 --seed 1\n"));
+    assert!(results(&root.join("store/latest"))["command"].as_str().unwrap().contains("--bin out/echo"));
+    python(&root.join("sources/echo"), NODE);
+    run_in(root, "test --last --strict", 0);
+
+    fs::remove_file(root.join("sources/echo")).unwrap();
+    assert!(run_in(root, "test --task 1", 255).contains("testing out/main"));
+}
+
+#[test]
+fn any_program_of_the_project_without_its_build_is_a_gap() {
+    let Some(root) = &project() else { return };
+    run_in(root, "test --task 1", 0);
+    for command in ["test --task 1 --bin out/echo", "grade --task 1 --bin out/{workload}"] {
+        assert!(run_in(root, &format!("{command} --strict"), 2).contains("--bin skips the build"));
+    }
+
+    let outside = numbered_folder().join("echo");
+    python(&outside, NODE);
+    run_in(root, &format!("test --task 1 --strict --bin {}", outside.display()), 0);
+}
+
+#[test]
+fn task_4_has_two_whole_tests_and_no_gap_for_the_short_ones() {
+    let root = &numbered_folder();
+    let limits = |command| -> Vec<_> {
+        json_lines(root, command).iter().map(|test| test["time_limit_ms"].as_f64().unwrap() / 1e3).collect()
+    };
+    assert_eq!(limits("test --task 4 --sim"), [&[20.0][..], &[1.0; 18], &[20.0]].concat());
+    assert_eq!(limits("test --task 4 --sim --seed 7 --time-limit 2"), [2.0]);
+    let tests = json_lines(root, "test --task 4 --sim");
+    assert!(tests.iter().all(|test| test["gap_kinds"] == json!(["own-node"])));
+}
+
+#[test]
+fn an_own_suite_can_have_short_tests() {
+    let root = &numbered_folder();
+    for (seconds, status) in [("0", 254), ("0.5", 0)] {
+        let task = "name = 'a'\nabout = ''\ntest = '-w echo --rate 50 --time-limit 3'\nseeds = 4";
+        let suite = format!("about = ''\n[[task]]\n{task}\nshort-time-limit = {seconds}\n");
+        fs::write(root.join("suite.toml"), suite).unwrap();
+        run_in(root, "grade suite.toml --sim --seeds 2", status);
+    }
+    assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
+}
+
+#[test]
+fn a_summary_of_kafka_is_true_and_keeps_its_key() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), NODE) else { return };
+    let test = "test -w kafka --node-count 1 --rate 200 --time-limit 3 --sim --seed 1 --bin ./node.py --";
+    let output = run_in(root, &format!("{test} zero"), 1);
+    assert!(output.contains("no client sent it") && !output.contains("message 0 was sent once"), "{output}");
+
+    let output = run_in(root, &format!("{test} skips"), 1);
+    assert!(output.contains("key 12: ") && output.contains(r#"poll_ok msgs={"12":[["#), "{output}");
+}
