@@ -27,7 +27,6 @@ use self::task::Grader;
 use super::interrupt::{catch_signals, check_signal, on_first_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flag_warnings;
-use crate::cli::job::own_node::OwnNode;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{
@@ -63,7 +62,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
             .map_err(|error| invalid(format!("{error}: use another --store")))?;
         store.create()?;
     }
-    show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
+    show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, line, submissions.len())]));
     line.warn(flag_warnings::ignored_values(&line.flags, &line.typed))?;
     line.warn(flag_warnings::flag_after_hyphens(&["--strict"], &line.typed))?;
     note_unearned_points(args, line, &submissions, &tasks)?;
@@ -144,12 +143,14 @@ fn note_unearned_points(
     Ok(())
 }
 
-fn heading(args: &GradeArgs, own: OwnNode<'_>, submissions: usize) -> String {
+fn heading(args: &GradeArgs, line: &CommandLine<'_>, submissions: usize) -> String {
+    let own = line.own;
     match (&args.bin, &args.submissions) {
         (Some(bin), Some(folder)) => {
             format!("grading {bin} of {} in {}", counted(submissions, "submission"), folder.display())
         }
-        (Some(bin), None) => format!("grading {bin}"),
+        (Some(bin), None) if line.programs().is_empty() => format!("grading {bin}"),
+        (Some(bin), None) => format!("grading {bin}, or the project's program for the workload of a task"),
         (None, _) if own.only.is_some() => format!("grading {}", own.command()),
         (None, _) => "grading messenger's own nodes (use --bin to grade yours)".to_owned(),
     }

@@ -83,7 +83,9 @@ impl Test {
         if let Some(count) = task.seeds.filter(|count| !(1..=SEEDS_MAX).contains(count)) {
             return Err(invalid(format!("seeds: expected 1 to {SEEDS_MAX}, found {count}")));
         }
-        task::short_time_limit(task)?;
+        if task::short_time_limit(task)?.is_some() && (own.has("--seed") || own.has("--plan")) {
+            return Err(invalid("short-time-limit: expected a test without --seed and --plan"));
+        }
         // A task with `--seed` or `--plan` describes one test, so only its own `seeds` adds more.
         let settings = world.settings();
         let (first, default, count) = if own.has("--seed") || own.has("--plan") {

@@ -169,11 +169,8 @@ impl Failed {
 
     /// Returns the flag of the task for which a search has found the failure.
     fn searched_task(&self) -> Flags {
-        self.test
-            .outcome
-            .searched_task
-            .iter()
-            .fold(Flags::default(), |flags, task| flags.with("--task", task))
+        let task = self.test.searched_task().filter(|_| self.flags.only(&TASK_FLAGS).is_empty());
+        task.map_or_else(Flags::default, |task| Flags::default().with("--task", task))
     }
 
     /// Resolves recorded flags. The given ones win.

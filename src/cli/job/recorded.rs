@@ -117,13 +117,15 @@ impl RecordedTest {
         self.outcome.flags.iter().any(|word| word == "--plan" || word.starts_with("--plan="))
     }
 
+    /// The exercise of the search that has found the test.
+    pub(in crate::cli) fn searched_task(&self) -> Option<&str> {
+        self.outcome.searched_task.as_deref()
+    }
+
     /// The exercise that the test or its search was for.
     pub(in crate::cli) fn exercise(&self) -> Option<&str> {
-        let Outcome { searched_task, flags, .. } = &self.outcome;
-        searched_task
-            .as_ref()
-            .or_else(|| flags.iter().skip_while(|word| *word != "--task").nth(1))
-            .map(String::as_str)
+        let mut from_task = self.outcome.flags.iter().skip_while(|word| *word != "--task");
+        self.searched_task().or_else(|| from_task.nth(1).map(String::as_str))
     }
 
     pub(in crate::cli) const fn was_virtual(&self) -> bool {

@@ -271,7 +271,7 @@ impl<'a> Job<'a> {
         }
     }
 
-    pub(super) const fn offset_of(&self, seed: u64) -> u64 {
+    pub(in crate::cli) const fn offset_of(&self, seed: u64) -> u64 {
         seed.wrapping_sub(self.plan.settings.seed)
     }
 

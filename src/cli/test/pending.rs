@@ -13,7 +13,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
 use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::{Results, certain};
+use crate::workbench::verdict::{Reason, Results, certain};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::{program, report};
@@ -43,6 +43,21 @@ pub(super) struct Judged {
     pub(super) took: Duration,
 }
 
+impl Judged {
+    /// Whether the test is complete and not valid, although no node has done anything wrong.
+    fn lacks_evidence(&self) -> bool {
+        let is_mistake = |reason: &Reason| {
+            matches!(
+                reason,
+                Reason::Ended(_) | Reason::ProtocolError | Reason::Unresponsive | Reason::Anomaly
+            )
+        };
+        self.results.verdict != Verdict::Valid
+            && self.ending.cut_short.is_none()
+            && !self.results.reasons.iter().any(is_mistake)
+    }
+}
+
 impl PendingTest<'_> {
     /// The number of the test in its job, from 1.
     pub(super) fn number(&self) -> u64 {
@@ -55,7 +70,18 @@ impl PendingTest<'_> {
         progress: impl Fn() -> Progress,
         is_needless: &AtomicBool,
     ) -> io::Result<Judged> {
-        let judged = self.run_once(self.job.can_end_early(), progress(), is_needless)?;
+        let mut plan = &self.plan;
+        let mut judged = self.run_once(plan, self.job.can_end_early(), progress(), is_needless)?;
+
+        // A correct node can need longer than a short test to serve its first request.
+        let whole;
+        if self.job.short_limit_of(plan.settings.seed).is_some() && judged.lacks_evidence() {
+            whole = self.job.plan.with_later_seed(self.job.offset_of(plan.settings.seed));
+            plan = &whole;
+            self.clear_folder()?;
+            judged = self.run_once(plan, self.job.can_end_early(), progress(), is_needless)?;
+        }
+
         let Judged { world, results, ending, .. } = &judged;
         let is_confirmed = || {
             results.verdict == Verdict::Invalid && (results.failure.is_some() || certain::has_failed(world))
@@ -65,10 +91,14 @@ impl PendingTest<'_> {
         }
 
         // The end of a shortened test can show that its nodes were only slow. Then only the whole test has a verdict.
+        self.clear_folder()?;
+        self.run_once(plan, false, progress(), is_needless)
+    }
+
+    fn clear_folder(&self) -> io::Result<()> {
         fs::remove_dir_all(&self.folder)
             .and_then(|()| fs::create_dir_all(self.logs()))
-            .map_err(with_path(&self.folder))?;
-        self.run_once(false, progress(), is_needless)
+            .map_err(with_path(&self.folder))
     }
 
     fn logs(&self) -> PathBuf {
@@ -77,11 +107,12 @@ impl PendingTest<'_> {
 
     fn run_once(
         &self,
+        plan: &Plan,
         can_end_early: bool,
         mut progress: Progress,
         is_needless: &AtomicBool,
     ) -> io::Result<Judged> {
-        let mut world = World::of_plan(self.plan.clone()).map_err(|error| invalid(error.to_string()))?;
+        let mut world = World::of_plan(plan.clone()).map_err(|error| invalid(error.to_string()))?;
         if can_end_early {
             world.end_early_if(certain::has_failed);
         }
@@ -93,7 +124,7 @@ impl PendingTest<'_> {
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let recorded = report::write_recordings(&world, &self.folder);
         let give_up = || Some(format!("before the verdict: the recordings are in {}", self.folder.display()));
-        let check = || progress.check(&world, || Results::of_plan(&world, &self.plan));
+        let check = || progress.check(&world, || Results::of_plan(&world, plan));
         let results = with_deadline(self.subject.driver().is_virtual(), CHECK_TIME_MAX, give_up, check);
         if let Err(mistake) = program::check() {
             // The test has no verdict, so it must not become the last failure.

@@ -12,6 +12,7 @@ use super::seeds;
 use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::last;
+use crate::cli::job::recorded::RecordedTest;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::{Job, TestSeeds};
 use crate::cli::job::test_args::TestArgs;
@@ -338,6 +339,7 @@ impl<'a> Runner<'a> {
         } else {
             // Only a pass has gaps. The report stores what a later pass of `--last` needs.
             outcome.gaps = Gaps::default();
+            outcome.searched_task = job.earlier().and_then(RecordedTest::searched_task).map(str::to_owned);
             outcome.task_tests.clone_from(&job.task_tests);
             outcome.gap_of_last.clone_from(&job.gap_of_last);
         }

@@ -89,7 +89,7 @@ pub struct Task {
     pub(crate) requirements: Requirements,
     /// Number of tests in virtual time, each with the next seed.
     pub(crate) seeds: Option<u64>,
-    /// The time limit in seconds of all but the first and the last of these tests.
+    /// The time limit in seconds of all but two of these tests.
     #[serde(rename = "short-time-limit")]
     pub(crate) short_time_limit: Option<f64>,
     pub(crate) points: Option<Points>,

@@ -247,7 +247,7 @@ impl fmt::Display for Gap {
         match self {
             Self::OwnNode => f.write_str("the nodes are messenger's own; use --bin to test yours"),
             Self::SkippedBuild => {
-                f.write_str("--bin skips the build of messenger.toml: omit it to test the present source")
+                f.write_str("--bin skips the build of messenger.toml: omit it to test the present source, or build first and pass --no-project")
             }
             Self::SkippedPlans { flag, names } => write!(f, "{flag} skips {names}"),
             Self::ProgramOnPath { submission, program } => {

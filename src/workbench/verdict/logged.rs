@@ -162,9 +162,11 @@ fn handler_exceptions(world: &World) -> Vec<Error> {
 
 /// Whether the text of an exception describes a timeout or a normal error response.
 fn is_of_failed_call(text: &str) -> bool {
-    // A misspelled name is in quotes, or is "not defined".
-    let has_word = text.split([' ', ':', ',']).any(|word| word.eq_ignore_ascii_case("timeout"));
-    let is_timeout = text.contains("timed out") || (has_word && !text.ends_with("not defined"));
+    // A misspelled name is in quotes, is "not defined", or causes a `TypeError`.
+    let lower = text.to_lowercase();
+    let has_word = lower.split([' ', ':', ',', '.', '!', '(', ')']).any(|word| word == "timeout");
+    let is_timeout = lower.contains("timed out")
+        || (has_word && !lower.ends_with("not defined") && !lower.starts_with("typeerror"));
     !text.starts_with("panic") && (is_timeout || is_routine(error_code(text)))
 }
 
@@ -397,7 +399,7 @@ mod tests {
 
     #[test]
     fn a_misspelled_timeout_is_no_failed_call() {
-        for text in ["RpcError: timeout", "Error: call timed out", "RpcError: error 20 (key-does-not-exist)"]
+        for text in ["RpcError: RPC timeout.", "Error: Timed out", "RpcError: error 20 (key-does-not-exist)"]
         {
             assert!(is_of_failed_call(text), "{text}");
         }

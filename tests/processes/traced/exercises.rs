@@ -10,9 +10,10 @@ use super::gaps::stdout;
 use crate::support::{numbered_folder, python, run_in};
 
 /// Responds to echo, and keeps logs. With `zero`, each polled message is 0. With `skips`, a long poll omits one of key 12.
+/// With `slow`, it refuses echoes for a second.
 const NODE: &str = "
-import json, sys
-logs = {}
+import json, sys, time
+logs, started = {}, time.monotonic()
 for line in sys.stdin:
     message = json.loads(line)
     body, fields = message['body'], {}
@@ -26,6 +27,7 @@ for line in sys.stdin:
         if 'skips' in sys.argv and len(polled) > 10 and len(polled.get('12', [])) > 3: del polled['12'][2]
     elif kind == 'list_committed_offsets': fields['offsets'] = {}
     response = dict(type=kind + '_ok', in_reply_to=body['msg_id'], **fields)
+    if 'slow' in sys.argv and kind == 'echo' and time.monotonic() < started + 1: response = dict(type='error', code=11, in_reply_to=body['msg_id'])
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=response)), flush=True)
 ";
 
@@ -58,7 +60,7 @@ fn a_workload_tests_its_own_program_as_long_as_it_has_a_source() {
     python(&root.join("sources/echo"), NODE);
     run_in(root, "test --last --strict", 0);
 
-    fs::remove_file(root.join("sources/echo")).unwrap();
+    fs::rename(root.join("sources/echo"), root.join("sources/echo.bak")).unwrap();
     assert!(run_in(root, "test --task 1", 255).contains("testing out/main"));
 }
 
@@ -97,6 +99,27 @@ fn an_own_suite_can_have_short_tests() {
         run_in(root, "grade suite.toml --sim --seeds 2", status);
     }
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
+}
+
+#[test]
+fn a_short_test_without_a_success_runs_again_as_a_whole_one() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), NODE) else { return };
+    let task = "name = 'a'\nabout = ''\ntest = '-w echo --node-count 1 --rate 50 --time-limit 3'\nseeds = 4";
+    fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\nshort-time-limit = 0.5\n"))
+        .unwrap();
+    run_in(root, "grade suite.toml --sim --seeds 2 --bin ./node.py -- slow", 0);
+    assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(3_000.0));
+}
+
+#[test]
+fn the_task_of_a_search_follows_also_after_its_printed_command() {
+    let Some(root) = &project() else { return };
+    python(&root.join("sources/echo"), &NODE.replace("= body['echo']", "= 'wrong'"));
+    run_in(root, "explore --task 1 --jobs 1 --shrink 1", 1);
+    run_in(root, "test --plan store/latest", 1);
+    python(&root.join("sources/echo"), NODE);
+    assert!(run_in(root, "test --last", 0).contains("task 1-echo: passed 3 tests"));
 }
 
 #[test]

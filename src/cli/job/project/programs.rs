@@ -3,7 +3,6 @@
 //! The sources decide which workloads have one, because a build does not remove the program of a deleted source.
 
 use std::collections::BTreeSet;
-use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -16,7 +15,7 @@ use crate::cli::job::flags::Flags;
 pub(in crate::cli) struct Programs {
     main: PathBuf,
     /// The names of the sources, without their extensions.
-    names: BTreeSet<OsString>,
+    names: BTreeSet<String>,
 }
 
 impl Programs {
@@ -30,21 +29,33 @@ impl Programs {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
             sources => sources.map_err(|error| key.error(format!("expected a folder: {error}")))?,
         };
-        let names = sources.iter().filter_map(|source| Some(source.path().file_stem()?.to_owned()));
+        let names = sources.iter().filter_map(|source| program_name(&source.path()));
         Ok(Self { main: bin.text()?.into(), names: names.collect() })
     }
 
     /// Returns the program of a workload, if it has its own one.
     pub(in crate::cli) fn of(&self, workload: &str) -> Option<PathBuf> {
-        self.names.contains(OsStr::new(workload)).then(|| self.main.with_file_name(workload))
+        let name = self.names.iter().find(|name| name.replace('_', "-") == workload)?;
+        Some(self.main.with_file_name(name))
+    }
+
+    pub(in crate::cli) fn is_empty(&self) -> bool {
+        self.names.is_empty()
     }
 
     /// Replaces the program of a workload with that of the key `bin`, from which a command in the project finds it again.
     pub(in crate::cli::job) fn with_main(&self, flags: &Flags) -> Flags {
-        let is_listed = |bin: &Path| bin.file_name().is_some_and(|name| self.names.contains(name));
+        let is_listed = |bin: &Path| self.names.iter().any(|name| bin.ends_with(name));
         match flags.value("--bin") {
             Some(bin) if is_listed(Path::new(bin)) => flags.with("--bin", &self.main),
             _ => flags.clone(),
         }
     }
+}
+
+/// Returns `None` for the backup of a source.
+fn program_name(source: &Path) -> Option<String> {
+    let extension = source.extension().unwrap_or_default().to_str()?;
+    let is_backup = extension.ends_with('~') || ["bak", "old", "orig"].contains(&extension);
+    source.file_stem()?.to_str().filter(|_| !is_backup).map(str::to_owned)
 }

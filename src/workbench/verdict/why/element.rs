@@ -177,8 +177,7 @@ impl<'a> Search<'a> {
             Seconds(Instant::START + (fault.to? - last.sent)),
             last.src,
         );
-        let remedy =
-            "send each value again until the receiver acknowledges it, without a limit on the attempts";
+        let remedy = "send each value again until the receiver acknowledges it, without a limit on the attempts, and with short waits";
         Some(self.cause(sentence, Some(last)).with_remedy(Some(remedy)))
     }
 
