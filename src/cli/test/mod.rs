@@ -123,30 +123,20 @@ fn run_last(runner: &mut Runner<'_>, last: &Last<'_>) -> io::Result<u8> {
         return run_one(runner, &last.failed_test);
     };
 
-    let tests = |count| counted(usize::try_from(count).unwrap_or(usize::MAX), "test");
+    let count = usize::try_from(task.count()).unwrap_or(usize::MAX);
     if task.repeated_seed.is_some() {
-        runner.announce(&format!(
-            "if it passes, the task goes on with its other {}",
-            tests(task.count() - 1)
-        ))?;
+        runner
+            .announce(&format!("if it passes, the task goes on with {}", counted(count - 1, "other test")))?;
     } else {
         runner.scope = Scope::BeforeTask;
         let status = runner.run(&last.failed_test)?;
         if status != 0 {
             return Ok(status);
         }
-        runner.announce(&if last.failed_test.task.is_some() {
-            format!(
-                "this test meets the rules of task {}; its {} follow",
-                exercise.label(),
-                tests(task.count())
-            )
-        } else {
-            format!(
-                "the test of the search has passed; task {} follows, with {}",
-                exercise.label(),
-                tests(task.count())
-            )
+        let label = exercise.label();
+        runner.announce(&match last.failed_test.task {
+            Some(_) => format!("this test meets the rules of task {label}; its {count} tests follow"),
+            None => format!("this test has passed; task {label} follows, with {}", counted(count, "test")),
         })?;
     }
     let status = run_task(runner, task, exercise)?;

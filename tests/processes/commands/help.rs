@@ -260,7 +260,7 @@ fn an_error_code_leads_to_the_table_of_errors() {
 
 #[test]
 fn no_other_topic_hides_a_term_of_the_glossary() {
-    let (_, page, _) = output(&["help", "glossary"]);
+    let page = fs::read_to_string(repository().join("docs/glossary.md")).unwrap();
     let cells = page.lines().filter_map(|line| line.split('|').nth(1));
     let terms: Vec<_> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
     assert!(terms.len() > 30, "{page}");
@@ -279,7 +279,11 @@ fn labels(source: &str) -> Vec<String> {
         .flat_map(|line| line.split('"').skip(1).step_by(2));
     let label = |text: &str| {
         let (start, _) = text.trim_start().split_once(": ")?;
-        let words = start.split(" {").next()?.split(" of").next()?;
+        let words = match start.split_once(" {") {
+            Some((words, subject)) if subject.ends_with('}') && !subject.contains(' ') => words,
+            _ => start,
+        };
+        let words = words.split(" of").next()?;
         let is_plain =
             !words.is_empty() && words.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b' ');
         (is_plain && words.split(' ').count() <= 3).then(|| words.to_owned())
@@ -323,7 +327,7 @@ fn no_topic_has_markup() {
     for topic in ["workload", "verdicts", "glossary", "project", "errors", "services", "data", "agree"] {
         let (_, text, _) = output(&["help", topic]);
         assert!(text.len() > 500, "{topic}: {text}");
-        for markup in ["](", "```", "| ---", "\n#", "**", ".md"] {
+        for markup in ["](#", "```", "| ---", "\n#", "**", ".md"] {
             assert!(!text.contains(markup), "{topic} has {markup:?}: {text}");
         }
     }

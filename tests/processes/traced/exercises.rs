@@ -9,8 +9,8 @@ use super::evidence::results;
 use super::gaps::stdout;
 use crate::support::{numbered_folder, python, run_in};
 
-/// Responds to echo, and keeps logs. With `zero`, each polled message is 0. With `skips`, a long poll omits one of key 12.
-/// With `slow`, it refuses echoes for a second.
+/// Responds to echo, generates ids, and keeps logs. With `zero`, each polled message is 0. With `skips`, a long poll omits one of key 12.
+/// With `slow`, it refuses to generate ids for a second.
 const NODE: &str = "
 import json, sys, time
 logs, started = {}, time.monotonic()
@@ -19,6 +19,7 @@ for line in sys.stdin:
     body, fields = message['body'], {}
     kind = body['type']
     if kind == 'echo': fields['echo'] = body['echo']
+    elif kind == 'generate': fields['id'] = [message['src'], body['msg_id']]
     elif kind == 'send':
         fields['offset'] = len(logs.setdefault(body['key'], []))
         logs[body['key']].append(0 if 'zero' in sys.argv else body['msg'])
@@ -27,7 +28,7 @@ for line in sys.stdin:
         if 'skips' in sys.argv and len(polled) > 10 and len(polled.get('12', [])) > 3: del polled['12'][2]
     elif kind == 'list_committed_offsets': fields['offsets'] = {}
     response = dict(type=kind + '_ok', in_reply_to=body['msg_id'], **fields)
-    if 'slow' in sys.argv and kind == 'echo' and time.monotonic() < started + 1: response = dict(type='error', code=11, in_reply_to=body['msg_id'])
+    if 'slow' in sys.argv and kind == 'generate' and time.monotonic() < started + 1: response = dict(type='error', code=11, in_reply_to=body['msg_id'])
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=response)), flush=True)
 ";
 
@@ -105,7 +106,8 @@ fn an_own_suite_can_have_short_tests() {
 fn a_short_test_without_a_success_runs_again_as_a_whole_one() {
     let root = &numbered_folder();
     let Some(()) = python(&root.join("node.py"), NODE) else { return };
-    let task = "name = 'a'\nabout = ''\ntest = '-w echo --node-count 1 --rate 50 --time-limit 3'\nseeds = 4";
+    let task =
+        "name = 'a'\nabout = ''\ntest = '-w unique-ids --node-count 1 --rate 50 --time-limit 3'\nseeds = 4";
     fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\nshort-time-limit = 0.5\n"))
         .unwrap();
     run_in(root, "grade suite.toml --sim --seeds 2 --bin ./node.py -- slow", 0);

@@ -65,7 +65,7 @@ fn a_wrong_fix_never_passes_and_a_right_one_passes_its_task() {
     // Nine attempts outlast each partition but the longest.
     shell.edit("\nRETRY_EVERY = None", "\nRETRY_EVERY = 0.5");
     shell.edit("while True:", "for _ in range(9):");
-    assert!(shell.run_and_paste("messenger test --last", 1).contains("goes on with its other 7 tests"));
+    assert!(shell.run_and_paste("messenger test --last", 1).contains("goes on with 7 other tests"));
 
     shell.edit("for _ in range(9):", "while True:");
     let screen = shell.run_and_paste("messenger test --last --strict", 0);
