@@ -51,11 +51,11 @@ impl Ties {
         });
 
         // Each time becomes a span. Other operations are invoked at its start, and complete at its end.
-        let times: BTreeSet<_> =
+        let instants: BTreeSet<_> =
             history.iter().flat_map(|one| [one.interval.invoked, one.interval.completed]).collect();
         let mut spans = BTreeMap::from([(Instant::END, (Instant::END, Instant::END))]);
         let mut free = Instant::START;
-        for time in times.into_iter().filter(|&time| time < Instant::END) {
+        for time in instants.into_iter().filter(|&time| time < Instant::END) {
             let start = time.max(free);
             let end = later(start, ties.get(&time).map_or(0, Vec::len));
             spans.insert(time, (start, end));

@@ -71,7 +71,7 @@ pub(super) fn check(program: &Program, history: &[Invocation], names: &Names, so
             match find_order(operations, &mut group, source) {
                 Order::Found => {}
                 Order::Impossible(stuck) if group.confirm(&stuck).is_some() => {
-                    wrong.push(group.explain(&stuck))
+                    wrong.push(group.explain(&stuck));
                 }
                 Order::LimitReached(limit, furthest) if !program.has_ended() => {
                     undecided.insert(key, group.describe_limit(key.as_deref(), limit, furthest, source));

@@ -31,11 +31,14 @@ pub(super) enum Faults<'a> {
     OfTest(&'a World),
 }
 
+/// A fault, and the nodes that it can affect if they are known.
+type Reach<'a> = (&'a Window, Option<BTreeSet<usize>>);
+
 /// See the [module](self).
 pub(super) struct Excuses<'a> {
     recovery: Duration,
-    /// The faults that had an effect, each with the nodes that it can affect. `None` if the faults are unknown.
-    faults: Option<Vec<(&'a Window, Option<BTreeSet<usize>>)>>,
+    /// The faults that had an effect, or `None` if the faults are unknown.
+    faults: Option<Vec<Reach<'a>>>,
     /// The node and the time of each call that a service has ignored.
     ignored_calls: BTreeSet<(usize, Instant)>,
 }
@@ -75,7 +78,7 @@ impl<'a> Excuses<'a> {
     pub(super) fn has_fault(&self, node: usize, request: Interval, code: Option<ErrorCode>) -> bool {
         // A node that calls no other node can still refuse requests, for example because heartbeats are missing.
         let is_refusal = !matches!(code, None | Some(ErrorCode::TIMEOUT | ErrorCode::CRASH));
-        let affects = |(window, nodes): &(&Window, Option<BTreeSet<usize>>)| {
+        let affects = |(window, nodes): &Reach<'_>| {
             window.from <= request.completed
                 && window.to.is_none_or(|ended| request.invoked < ended + self.recovery)
                 && (is_refusal || nodes.as_ref().is_none_or(|nodes| nodes.contains(&node)))
