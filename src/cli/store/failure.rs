@@ -11,7 +11,7 @@ use crate::cli::print::terminal::print_error;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::store::finished_reports;
 use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::CUT_PLAN;
+use crate::workbench::verdict::reason::CUT_PLAN;
 
 /// The file of a [`FailedTask`]. It has no extension, because `test --plan FOLDER` runs each `*.json`.
 const FAILED_TASK: &str = "failed-task";

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use super::files::write_buffered;
 use super::outcome::{Outcome, Status};
-use crate::workbench::verdict::CUT_PLAN;
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::reason::CUT_PLAN;
 use crate::workbench::world::World;
 use crate::workbench::world::origin::{Extent, FailedTask, Origin};
 use crate::workbench::world::plan::Plan;

@@ -35,7 +35,7 @@ mod observed;
 mod order;
 pub(crate) mod purpose;
 mod reach;
-mod reason;
+pub(crate) mod reason;
 pub(crate) mod requirement;
 pub(crate) mod silence;
 #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands run tasks"))]
@@ -56,7 +56,7 @@ use self::logged::Logged;
 use self::observed::Observations;
 pub(crate) use self::observed::unobserved_effect;
 use self::reason::Purpose;
-pub(crate) use self::reason::{CUT_PLAN, Reason};
+pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
