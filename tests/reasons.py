@@ -354,6 +354,14 @@ def undelivered(run, src, value, node, field, time, delivery, is_late):
         for of in (found if is_late else found[-1:]))
 
 
+def given_up(run, src, value, node, field, tries, time, delivery, longer):
+    own = [of for of in with_number(run, value, node) if of["src"] == src]
+    end = re.search(r" to (\d+\.\d+) s\) dropped it$", delivery)
+    # Both times are rounded down to milliseconds.
+    is_longer = end is not None and abs(float(end[1]) - own[-1]["sent_us"] / 1e6 - float(longer[:-2])) < 0.002
+    return len(own) == int(tries) and is_longer and undelivered(run, src, value, node, field, time, delivery, None)
+
+
 def sent_elsewhere(run, node, value, others):
     return not with_number(run, value, node) and names(others) == {of["dest"] for of in with_number(run, value)}
 
@@ -587,6 +595,8 @@ REASONS = [
      dropped_by_node),
     (r"<name> sent <int> to <node> in the field `<text>` at <time>; <text>"
      r"(?:(, after the read)|; no later message to \3 has this number)", undelivered),
+    (r"<name> sent <int> to <node> in the field `<text>` <int> times, last at <time>; <text>, and lasted <time> longer; "
+     r"\1 then stopped: no later message to \3 has this number", given_up),
     ("no message to <node> has the number <int>, only messages to <text>", sent_elsewhere),
     ("<node> received <int> at <time>, but no message between nodes has this number; messages have its other values, such as <int>",
      unsent),

@@ -169,8 +169,7 @@ impl Failed {
 
     /// Returns the flag of the task for which a search has found the failure.
     fn searched_task(&self) -> Flags {
-        let task = self.test.searched_task().filter(|_| self.flags.only(&TASK_FLAGS).is_empty());
-        task.map_or_else(Flags::default, |task| Flags::default().with("--task", task))
+        self.test.searched_task().map_or_else(Flags::default, |task| Flags::default().with("--task", task))
     }
 
     /// Resolves recorded flags. The given ones win.

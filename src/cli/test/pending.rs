@@ -44,17 +44,17 @@ pub(super) struct Judged {
 }
 
 impl Judged {
-    /// Whether the test is complete and not valid, although no node has done anything wrong.
-    fn lacks_evidence(&self) -> bool {
-        let is_mistake = |reason: &Reason| {
+    /// Whether too few successes are the only reason why a complete test is not valid.
+    fn lacks_successes(&self) -> bool {
+        let is_lack = |reason: &Reason| {
             matches!(
                 reason,
-                Reason::Ended(_) | Reason::ProtocolError | Reason::Unresponsive | Reason::Anomaly
+                Reason::NothingChecked | Reason::NoSuccess(_) | Reason::NotObserved(_) | Reason::Unavailable
             )
         };
         self.results.verdict != Verdict::Valid
             && self.ending.cut_short.is_none()
-            && !self.results.reasons.iter().any(is_mistake)
+            && self.results.reasons.iter().all(is_lack)
     }
 }
 
@@ -75,7 +75,7 @@ impl PendingTest<'_> {
 
         // A correct node can need longer than a short test to serve its first request.
         let whole;
-        if self.job.short_limit_of(plan.settings.seed).is_some() && judged.lacks_evidence() {
+        if self.job.short_limit_of(plan.settings.seed).is_some() && judged.lacks_successes() {
             whole = self.job.plan.with_later_seed(self.job.offset_of(plan.settings.seed));
             plan = &whole;
             self.clear_folder()?;

@@ -339,7 +339,11 @@ impl<'a> Runner<'a> {
         } else {
             // Only a pass has gaps. The report stores what a later pass of `--last` needs.
             outcome.gaps = Gaps::default();
-            outcome.searched_task = job.earlier().and_then(RecordedTest::searched_task).map(str::to_owned);
+            outcome.searched_task = job
+                .earlier()
+                .filter(|_| job.task.is_none())
+                .and_then(RecordedTest::searched_task)
+                .map(str::to_owned);
             outcome.task_tests.clone_from(&job.task_tests);
             outcome.gap_of_last.clone_from(&job.gap_of_last);
         }

@@ -164,7 +164,8 @@ fn handler_exceptions(world: &World) -> Vec<Error> {
 fn is_of_failed_call(text: &str) -> bool {
     // A misspelled name is in quotes, is "not defined", or causes a `TypeError`.
     let lower = text.to_lowercase();
-    let has_word = lower.split([' ', ':', ',', '.', '!', '(', ')']).any(|word| word == "timeout");
+    let has_word =
+        lower.split(' ').any(|word| word.trim_matches([':', ',', '.', '!', '(', ')']) == "timeout");
     let is_timeout = lower.contains("timed out")
         || (has_word && !lower.ends_with("not defined") && !lower.starts_with("typeerror"));
     !text.starts_with("panic") && (is_timeout || is_routine(error_code(text)))
@@ -406,6 +407,7 @@ mod tests {
         for text in [
             "NameError: name 'election_timeout' is not defined",
             "TypeError: send() got an unexpected keyword argument 'timeout'",
+            "ValueError: bad self.timeout",
             "ReferenceError: timeout is not defined",
             "panic: error 20: no key",
         ] {

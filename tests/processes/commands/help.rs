@@ -280,10 +280,11 @@ fn labels(source: &str) -> Vec<String> {
     let label = |text: &str| {
         let (start, _) = text.trim_start().split_once(": ")?;
         let words = match start.split_once(" {") {
-            Some((words, subject)) if subject.ends_with('}') && !subject.contains(' ') => words,
+            Some((words, subject)) if subject.ends_with('}') && !subject.contains(' ') => {
+                words.trim_end_matches(" of key").trim_end_matches(" of")
+            }
             _ => start,
         };
-        let words = words.split(" of").next()?;
         let is_plain =
             !words.is_empty() && words.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b' ');
         (is_plain && words.split(' ').count() <= 3).then(|| words.to_owned())

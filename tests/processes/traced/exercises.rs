@@ -10,7 +10,7 @@ use super::gaps::stdout;
 use crate::support::{numbered_folder, python, run_in};
 
 /// Responds to echo, generates ids, and keeps logs. With `zero`, each polled message is 0. With `skips`, a long poll omits one of key 12.
-/// With `slow`, it refuses to generate ids for a second.
+/// With `slow`, it refuses to generate ids for a second. It always refuses the final reads of a broadcast.
 const NODE: &str = "
 import json, sys, time
 logs, started = {}, time.monotonic()
@@ -20,6 +20,9 @@ for line in sys.stdin:
     kind = body['type']
     if kind == 'echo': fields['echo'] = body['echo']
     elif kind == 'generate': fields['id'] = [message['src'], body['msg_id']]
+    elif kind == 'broadcast': logs[body['message']] = None
+    elif kind == 'read' and time.monotonic() > started + 5: fields = dict(type='error', code=11)
+    elif kind == 'read': fields['messages'] = list(logs)
     elif kind == 'send':
         fields['offset'] = len(logs.setdefault(body['key'], []))
         logs[body['key']].append(0 if 'zero' in sys.argv else body['msg'])
@@ -27,7 +30,7 @@ for line in sys.stdin:
         polled = fields['msgs'] = {key: list(enumerate(logs.get(key, [])))[start:] for key, start in body['offsets'].items()}
         if 'skips' in sys.argv and len(polled) > 10 and len(polled.get('12', [])) > 3: del polled['12'][2]
     elif kind == 'list_committed_offsets': fields['offsets'] = {}
-    response = dict(type=kind + '_ok', in_reply_to=body['msg_id'], **fields)
+    response = {'type': kind + '_ok', 'in_reply_to': body['msg_id'], **fields}
     if 'slow' in sys.argv and kind == 'generate' and time.monotonic() < started + 1: response = dict(type='error', code=11, in_reply_to=body['msg_id'])
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=response)), flush=True)
 ";
@@ -112,6 +115,18 @@ fn a_short_test_without_a_success_runs_again_as_a_whole_one() {
         .unwrap();
     run_in(root, "grade suite.toml --sim --seeds 2 --bin ./node.py -- slow", 0);
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(3_000.0));
+}
+
+#[test]
+fn a_short_test_with_a_refused_final_read_is_not_repeated() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), NODE) else { return };
+    let task =
+        "name = 'a'\nabout = ''\ntest = '-w broadcast --node-count 1 --rate 20 --time-limit 3'\nseeds = 4";
+    fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\nshort-time-limit = 0.5\n"))
+        .unwrap();
+    run_in(root, "grade suite.toml --sim --seed 2 --bin ./node.py", 1);
+    assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
 }
 
 #[test]
