@@ -68,8 +68,8 @@ fn links(line: &str) -> impl Iterator<Item = &str> {
 fn file_names(line: &str) -> impl Iterator<Item = &str> {
     const FOLDERS: [&str; 10] =
         [".ci", ".github", "benches", "docs", "examples", "flamegraphs", "packaging", "perf", "src", "tests"];
-    // `messenger new` creates these.
-    const OF_A_STARTER: [&str; 2] = ["src/main.rs", "benches/node.rs"];
+    // `messenger new` creates these, or advises them.
+    const OF_A_STARTER: [&str; 3] = ["src/main.rs", "benches/node.rs", "src/bin/g-counter.rs"];
 
     let words = line.split('`').skip(1).step_by(2).flat_map(str::split_whitespace);
     words.filter(|word| {
