@@ -93,13 +93,17 @@ fn task_4_has_two_whole_tests_and_no_gap_for_the_short_ones() {
     assert!(tests.iter().all(|test| test["gap_kinds"] == json!(["own-node"])));
 }
 
+/// Writes a `suite.toml` with one task of four seeds, whose short tests last `seconds`.
+fn write_short_suite(root: &Path, flags: &str, seconds: &str) {
+    let task = format!("name = 'a'\nabout = ''\ntest = '{flags}'\nseeds = 4\nshort-time-limit = {seconds}");
+    fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\n")).unwrap();
+}
+
 #[test]
 fn an_own_suite_can_have_short_tests() {
     let root = &numbered_folder();
     for (seconds, status) in [("0", 254), ("0.5", 0)] {
-        let task = "name = 'a'\nabout = ''\ntest = '-w echo --rate 50 --time-limit 3'\nseeds = 4";
-        let suite = format!("about = ''\n[[task]]\n{task}\nshort-time-limit = {seconds}\n");
-        fs::write(root.join("suite.toml"), suite).unwrap();
+        write_short_suite(root, "-w echo --rate 50 --time-limit 3", seconds);
         run_in(root, "grade suite.toml --sim --seeds 2", status);
     }
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
@@ -109,10 +113,7 @@ fn an_own_suite_can_have_short_tests() {
 fn a_short_test_without_a_success_runs_again_as_a_whole_one() {
     let root = &numbered_folder();
     let Some(()) = python(&root.join("node.py"), NODE) else { return };
-    let task =
-        "name = 'a'\nabout = ''\ntest = '-w unique-ids --node-count 1 --rate 50 --time-limit 3'\nseeds = 4";
-    fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\nshort-time-limit = 0.5\n"))
-        .unwrap();
+    write_short_suite(root, "-w unique-ids --node-count 1 --rate 50 --time-limit 3", "0.5");
     run_in(root, "grade suite.toml --sim --seeds 2 --bin ./node.py -- slow", 0);
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(3_000.0));
 }
@@ -121,10 +122,7 @@ fn a_short_test_without_a_success_runs_again_as_a_whole_one() {
 fn a_short_test_with_a_refused_final_read_is_not_repeated() {
     let root = &numbered_folder();
     let Some(()) = python(&root.join("node.py"), NODE) else { return };
-    let task =
-        "name = 'a'\nabout = ''\ntest = '-w broadcast --node-count 1 --rate 20 --time-limit 3'\nseeds = 4";
-    fs::write(root.join("suite.toml"), format!("about = ''\n[[task]]\n{task}\nshort-time-limit = 0.5\n"))
-        .unwrap();
+    write_short_suite(root, "-w broadcast --node-count 1 --rate 20 --time-limit 3", "0.5");
     run_in(root, "grade suite.toml --sim --seed 2 --bin ./node.py", 1);
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
 }
