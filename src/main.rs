@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 #[cfg(unix)]
 fn main() -> ExitCode {
-    messenger::cli::main_with_system_allocator()
+    messenger::cli::main()
 }
 
 #[cfg(not(unix))]

@@ -127,7 +127,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let settings = settings(args)?;
     let file = text_file::open(&args.file).map_err(expecting(&args.file, "a file with a history"))?;
     let values = if args.independent { Values::Independent } else { Values::Any };
-    let recorded = history_file::read_values(file, args.workload.0, Limits::default(), values)
+    let recorded = history_file::read(file, args.workload.0, Limits::default(), values)
         .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
     if args.edn {
         print_edn(recorded, args.workload.0)?;
@@ -178,7 +178,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         let title = args.file.display().to_string();
         let Checked { history, judgement, .. } = worst;
         let protect = |name: &str| protect_report(folder, name);
-        report::write_recorded_with(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
+        report::write_recorded(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
 }

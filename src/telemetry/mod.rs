@@ -4,6 +4,7 @@
 pub(crate) mod capture;
 pub(crate) mod label;
 pub mod metrics;
+// For the expansion of `state!`.
 #[doc(hidden)]
 pub mod state;
 pub mod trace;

@@ -9,8 +9,8 @@ mod typed;
 use std::borrow::Cow;
 use std::fmt;
 
+use messenger::internals::MAX_DEPTH;
 use messenger::internals::{Envelope, Parser, Templates, UncheckedEnvelope};
-use messenger::json::text::MAX_DEPTH;
 use messenger::json::value::{Integer, Value};
 use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;

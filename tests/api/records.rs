@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use messenger::json::text::MAX_DEPTH;
+use messenger::internals::MAX_DEPTH;
 use messenger::store::parse_record;
 use messenger::{Config, OwnedValue, handler_fn};
 use serde::de::DeserializeOwned;

@@ -198,7 +198,7 @@ fn serde_json_reads_the_owned_values_that_it_writes() {
 fn an_owned_value_of_another_reader_has_limited_nesting() {
     let nested = |depth| (0..depth).fold(json!(1), |inner, _| serde_json::Value::Array(vec![inner]));
     let read = move |depth| serde_json::from_value::<OwnedValue>(nested(depth)).is_ok();
-    let limit = messenger::json::text::MAX_DEPTH;
+    let limit = messenger::internals::MAX_DEPTH;
     let thread =
         std::thread::Builder::new().stack_size(64 << 20).spawn(move || [read(limit), read(limit + 1)]);
     assert_eq!(thread.unwrap().join().unwrap(), [true, false]);

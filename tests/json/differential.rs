@@ -2,7 +2,7 @@
 
 use crate::oracle::{check_element, check_similar_lines, check_stream};
 use crate::sample::sample;
-use messenger::json::text::MAX_DEPTH;
+use messenger::internals::MAX_DEPTH;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

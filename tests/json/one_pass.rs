@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use fastrand::Rng;
 use messenger::boundary::dedup::DedupConfig;
-use messenger::json::text::MAX_DEPTH;
+use messenger::internals::MAX_DEPTH;
 use messenger::node::Node;
 use messenger::wire::lines::LineBuffer;
 use messenger::wire::out::{HIGH_WATER, OutBuffer};

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::support::repository;
 
 /// The layers of `src`, from the bottom up. Each may import those before it.
-const LAYERS: [&str; 20] = [
+const LAYERS: [&str; 21] = [
     "time",
     "burst",
     "assertions",
@@ -28,6 +28,7 @@ const LAYERS: [&str; 20] = [
     "nodes",
     "cli",
     "guide",
+    "internals",
 ];
 
 /// The folders of `src/workbench`, from the bottom up.

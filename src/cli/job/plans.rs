@@ -73,7 +73,7 @@ pub(super) fn report_of(plan: &Path) -> Option<(Outcome, PathBuf)> {
 }
 
 /// Returns the origin of a plan whose file has none. Up to format 4, only its report and its name show the origin.
-fn released_origin(plan: &Plan, path: &Path) -> Origin {
+fn origin_from_report(plan: &Plan, path: &Path) -> Origin {
     let mut origin =
         report_of(path).map_or_else(|| plan.origin.clone(), |(outcome, _)| of_outcome(&outcome, plan));
     origin.was_data_race |= path.file_name().is_some_and(|name| name.to_string_lossy().contains(DATA_RACE));
@@ -106,7 +106,7 @@ pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]
     let mut plan = Plan::of_workloads(&[workloads, unnamed.as_slice()].concat(), &text)
         .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
     if !plan.origin.is_stated() {
-        plan.origin = released_origin(&plan, path);
+        plan.origin = origin_from_report(&plan, path);
     }
     Ok(plan)
 }

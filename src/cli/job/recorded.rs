@@ -100,7 +100,7 @@ pub(in crate::cli) struct RecordedTest {
 impl RecordedTest {
     /// `outcome` is that of the report in `folder`.
     pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
-        let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
+        let subject = outcome.subject.clone().unwrap_or_else(|| subject_from_description(&outcome.program));
         Self { outcome, subject, submission: other_submission(folder) }
     }
 
@@ -185,8 +185,8 @@ pub(super) fn other_submission(path: &Path) -> Option<String> {
     (!env::current_dir().ok()?.ends_with(name)).then(|| name.to_string_lossy().into_owned())
 }
 
-/// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.
-fn released_subject(program: &str) -> Subject {
+/// Reads the subject from the field `program` of a report that has no field `subject`.
+fn subject_from_description(program: &str) -> Subject {
     const TRACED: &str = ", in virtual time: computing takes no time, so only the network causes latency";
 
     let simulated = program.strip_suffix(TRACED).or_else(|| program.strip_suffix(", in virtual time"));
@@ -214,9 +214,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_subject_of_a_released_report_is_in_its_description() {
+    fn a_report_without_a_subject_has_it_in_its_description() {
         let read = |program| {
-            let Subject { name, is_built_in, is_virtual, .. } = released_subject(program);
+            let Subject { name, is_built_in, is_virtual, .. } = subject_from_description(program);
             (name, is_built_in, is_virtual)
         };
         let own = "messenger's own node for echo";

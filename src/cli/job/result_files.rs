@@ -82,15 +82,14 @@ fn write_no_results(path: &Path) -> io::Result<()> {
 }
 
 /// Creates the folders of the files before the work begins. The file of `--junit` has an error until there is a verdict.
-pub(super) fn create(flags: &Flags, error_kind: io::ErrorKind) -> io::Result<()> {
+pub(super) fn create(flags: &Flags) -> io::Result<()> {
     let store = Store::new(flags.value(STORE).map_or(Path::new("store"), Path::new));
     for Kind { flag, .. } in [JUNIT_FILE, SUMMARY_FILE, CSV_FILE] {
         let Some(path) = flags.value(flag).map(Path::new) else { continue };
         if path.starts_with(&store.path) {
             store.create()?;
         }
-        let refuse =
-            |problem: String| io::Error::new(error_kind, format!("{flag} {}: {problem}", path.display()));
+        let refuse = |problem: String| io::Error::other(format!("{flag} {}: {problem}", path.display()));
         fs::create_dir_all(path.parent().unwrap_or(path))
             .map_err(|error| refuse(format!("cannot create its folder: {error}")))?;
         if path.is_dir() {

@@ -22,7 +22,7 @@ use crate::time::Duration;
 use crate::workbench::events::calls::Calls;
 use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind, Record};
-use crate::workbench::events::{causes, excerpt, files, released};
+use crate::workbench::events::{causes, excerpt, files, reconstruct};
 use crate::workbench::report::outcome::{Outcome, RESULTS};
 use crate::workbench::text::flag::{DURING, Flag, OP};
 use crate::workbench::text::format::{self, counted};
@@ -219,7 +219,7 @@ fn read(folder: &Path) -> io::Result<(Log, Vec<Calls>)> {
         "this report has no {}: events of the same time can be out of order, and stderr is listed last, without times",
         record::FILE
     ));
-    let records = released::records(folder, &messages, &results.faults)?;
+    let records = reconstruct::records(folder, &messages, &results.faults)?;
     Ok((Log::new(records, messages, results.wrong_operations, results.moment), results.calls))
 }
 

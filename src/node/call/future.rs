@@ -84,7 +84,7 @@ impl<H: fmt::Debug> fmt::Debug for WaitingCall<H> {
 
 impl<H: 'static> IntoFuture for WaitingCall<H> {
     type Output = Result<OwnedReply, CallError>;
-    // Released programs can name this type, so its box stays. It is the only allocation of a call.
+    // Rustdoc shows this type, so programs can name it. Its box is the only allocation of a call.
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output>>>;
 
     fn into_future(self) -> Self::IntoFuture {

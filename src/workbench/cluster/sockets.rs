@@ -183,7 +183,7 @@ impl<E> Cluster<E> {
 impl<E> Wire for Cluster<E> {
     fn transmit(&mut self, flow: Flow) -> Option<Duration> {
         let [sender, receiver] = link(flow);
-        let mut delivery = self.network.send_at(Some(self.now), sender, receiver);
+        let mut delivery = self.network.send(self.now, sender, receiver);
         // TCP removes duplicates.
         delivery.copies.truncate(1);
         self.nemesis.note_delivery(sender, receiver, &delivery);

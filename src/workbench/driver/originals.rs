@@ -12,7 +12,7 @@ const BYTES_MAX: u64 = 512 << 20;
 const ORIGINALS_MAX: usize = 32;
 
 /// The originals of one program. They belong to the OS thread that has started them.
-pub(crate) struct Originals {
+pub struct Originals {
     /// The link to the data folders. The originals know this path, so each test that copies them has it.
     pub(super) link: PathBuf,
     /// The original that was used last is at the end.

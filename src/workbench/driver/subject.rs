@@ -53,7 +53,7 @@ impl Subject<'_> {
 
     /// Runs a test. Processes keep their data folders below `data`, and their stderr in `logs`, which must exist.
     ///
-    /// `each_turn` is called while processes run or wait for their start, with the time of the test. For `originals`, see [`traced::run_with`].
+    /// `each_turn` is called while processes run or wait for their start, with the time of the test. For `originals`, see [`traced::run`].
     ///
     /// # Errors
     /// If a node cannot be started at the beginning. A later error, or a signal, is in [`Ending::cut_short`], and
@@ -115,7 +115,7 @@ impl Subject<'_> {
             Self::Traced(executable, hints) => {
                 let program = executable.program(data, logs);
                 let mut stopwatch = Stopwatch::start();
-                let ending = traced::run_with(world, &program, originals, |world, now| {
+                let ending = traced::run(world, &program, originals, |world, now| {
                     stopwatch.update(world);
                     each_turn(world, now);
                 });

@@ -8,13 +8,13 @@ use crate::time::Instant;
 use crate::workbench::world::World;
 
 /// A note for the reports of tests in virtual time.
-pub const NOTE: &str = "in virtual time: computing takes no time, so only the network causes latency";
+pub(crate) const NOTE: &str = "in virtual time: computing takes no time, so only the network causes latency";
 
 /// Returns why this system cannot run programs in virtual time.
 ///
 /// # Errors
 /// Always.
-pub fn check() -> Result<(), String> {
+pub(crate) fn check() -> Result<(), String> {
     Err("it needs Linux on x86-64 or ARM64; for a Mac, see docs/mac.md".to_owned())
 }
 
@@ -26,15 +26,19 @@ pub(crate) const fn has_random_addresses() -> bool {
 /// Returns an error.
 ///
 /// # Errors
-/// The error of [`check`].
-pub fn run(_: &mut World, _: &Program, _: impl FnMut(&World, Instant)) -> io::Result<Ending> {
+/// Always.
+pub fn run(
+    _: &mut World,
+    _: &Program,
+    _: Option<&mut Originals>,
+    _: impl FnMut(&World, Instant),
+) -> io::Result<Ending> {
     check().map_err(io::Error::other).map(|()| Ending::default())
 }
 
 /// This system has no started nodes to copy.
-#[cfg(feature = "cli")]
 #[derive(Default)]
-pub(crate) struct Originals {}
+pub struct Originals {}
 
 #[cfg(feature = "cli")]
 impl Originals {
@@ -42,16 +46,6 @@ impl Originals {
     pub(crate) const fn has_long_start(&self) -> bool {
         false
     }
-}
-
-#[cfg(feature = "cli")]
-pub(crate) fn run_with(
-    world: &mut World,
-    program: &Program,
-    _: Option<&mut Originals>,
-    each_turn: impl FnMut(&World, Instant),
-) -> io::Result<Ending> {
-    run(world, program, each_turn)
 }
 
 #[cfg(feature = "cli")]

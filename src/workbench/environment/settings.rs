@@ -178,7 +178,7 @@ pub struct SearchOptions {
 impl SearchOptions {
     /// Whether a search in virtual time has drawn the test. It is false if the rate is 0.
     ///
-    /// Released programs and plans state that only with `requires_progress`.
+    /// Stored plans state that only with `requires_progress`.
     pub(crate) const fn is_drawn_in_virtual_time(&self) -> bool {
         self.requires_progress
     }

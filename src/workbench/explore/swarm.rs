@@ -74,6 +74,7 @@ pub struct Drawn {
     pub(crate) behaviour: Behaviour,
 }
 
+#[cfg(feature = "internals")]
 impl Drawn {
     /// All settings except the time limit, and all faults that a correct node without a disk can handle.
     pub const ALL: Self = Self {

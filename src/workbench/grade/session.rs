@@ -42,7 +42,8 @@ pub(super) enum Step {
 }
 
 /// Why a program has failed a conversation.
-pub(crate) struct Mismatch {
+#[derive(Debug)]
+pub struct Mismatch {
     /// The step that has failed, or the whole reason if there are no `lines`.
     pub(super) context: String,
     /// What was expected, and what was found.

@@ -11,7 +11,8 @@ use crate::workbench::history::data::Data;
 
 /// The form of the values of a file.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Values {
+pub enum Values {
+    /// The workload determines the form.
     Any,
     /// Each is `[key value]`, as `jepsen.independent` writes it. The built-in workloads recognise such pairs themselves.
     Independent,

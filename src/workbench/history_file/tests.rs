@@ -1,9 +1,11 @@
 //! An example of each rule for events, their pairing and their values.
 
+use std::collections::BTreeMap;
+
 use super::*;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
-use crate::workbench::history::{ErrorKind, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Outcome};
 use crate::workbench::workload::counter::PnCounter;
 use crate::workbench::workload::g_set::GSet;
 use crate::workbench::workload::lin_kv::LinKv;
@@ -11,7 +13,8 @@ use crate::workbench::workload::list_append::ListAppend;
 use crate::workbench::workload::queue::Queue;
 
 fn recorded(workload: &dyn Workload, lines: &[&str]) -> Result<Recorded, String> {
-    read_all(lines.join("\n").as_bytes(), workload, Limits::default()).map_err(|error| error.to_string())
+    super::read(lines.join("\n").as_bytes(), workload, Limits::default(), Values::Any)
+        .map_err(|error| error.to_string())
 }
 
 /// Returns the operations with their results as `read [3,null] -> [3,1]`, or the error.
@@ -34,7 +37,7 @@ fn error(lines: &[&str]) -> Option<String> {
 /// Reads a write that ended as `info` with this error.
 fn with_error(error: &str) -> Invocation {
     let line = format!("0 :info :write [3 1] {error}");
-    read(line.as_bytes(), &LinKv, Limits::default()).unwrap().remove(0)
+    recorded(&LinKv, &[&line]).unwrap().histories.remove(0).1.remove(0)
 }
 
 #[test]
@@ -107,7 +110,7 @@ fn a_timeout_has_the_word_of_jepsen_or_the_text_of_this_crate() {
 fn only_a_timeout_is_written_as_net_timeout() {
     for error in [":net-timeout", r#""a \"net-timeout\"\n""#] {
         let mut edn = Vec::new();
-        write_edn(&[with_error(error)], &LinKv, &mut edn).unwrap();
+        write_edn(&[with_error(error)], &LinKv, &BTreeMap::new(), &mut edn).unwrap();
         assert!(edn.ends_with(format!(":value [3 1], :error {error}}}\n").as_bytes()), "{error}");
     }
 }
@@ -377,7 +380,7 @@ fn an_increment_or_decrement_is_an_add() {
 
 #[test]
 fn the_value_of_a_failure_can_report_an_empty_queue() {
-    let kind = |lines: &str| read(lines.as_bytes(), &Queue, Limits::default()).unwrap()[0].error;
+    let kind = |lines: &str| recorded(&Queue, &[lines]).unwrap().histories[0].1[0].error;
     assert_eq!(kind("0 :invoke :dequeue nil\n0 :fail :dequeue :exhausted"), Some(ErrorKind::QueueEmpty));
     assert_eq!(kind("0 :invoke :dequeue nil\n0 :fail :dequeue :timeout"), None);
     assert_eq!(kind("0 :invoke :enqueue :empty\n0 :fail :enqueue :empty"), None);

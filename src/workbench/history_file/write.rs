@@ -14,14 +14,11 @@ use crate::workbench::workload::Workload;
 
 /// Writes a history in Jepsen's format, one event per line.
 ///
+/// `clients` has the number of the client of each process.
+///
 /// # Errors
 /// If the writer fails.
-pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
-    write_edn_with_clients(history, workload, &BTreeMap::new(), out)
-}
-
-/// Like [`write_edn`], and names the clients of these processes.
-pub(crate) fn write_edn_with_clients(
+pub fn write_edn(
     history: &[Invocation],
     workload: &dyn Workload,
     clients: &BTreeMap<usize, usize>,
@@ -54,7 +51,7 @@ impl Recorded {
 
         // Two operations of a process can begin in the same microsecond.
         merged.sort_by_cached_key(|invocation| (invocation.interval.invoked, invocation.interval.completed));
-        write_edn_with_clients(&self.names.history(&merged), workload, self.names.clients(), out)
+        write_edn(&self.names.history(&merged), workload, self.names.clients(), out)
     }
 }
 

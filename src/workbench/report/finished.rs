@@ -104,11 +104,6 @@ impl<'a> Report<'a> {
             Vec::new()
         }
     }
-
-    /// Returns `valid`, `invalid`, `unknown` or `incomplete`.
-    pub fn verdict(&self) -> &'static str {
-        if self.cut_short.is_some() { "incomplete" } else { self.results.verdict.name() }
-    }
 }
 
 #[cfg(test)]

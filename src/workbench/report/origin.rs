@@ -22,7 +22,7 @@ pub(crate) fn record(
     folder: &Path,
 ) -> io::Result<()> {
     let file = folder.join("plan.json");
-    let has_origin = given.is_some_and(Plan::needs_version_5);
+    let has_origin = given.is_some_and(Plan::has_origin_or_seeds);
     // A very long test has no plan.
     if !file.exists() || (outcome.is_passed() && !has_origin) {
         return Ok(());
@@ -44,7 +44,7 @@ pub(crate) fn record(
         }
     }
     plan.origin.overrides_report = plan.origin != shown;
-    if plan.needs_version_5() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }
+    if plan.has_origin_or_seeds() { write_buffered(&file, |file| plan.write(file)) } else { Ok(()) }
 }
 
 /// Returns the numbers of operations and faults.

@@ -47,13 +47,11 @@ pub(super) fn first_election(world: &World) -> Instant {
 pub(super) enum Faults<'a> {
     /// Any failure can have a fault as its reason.
     Unknown,
-    /// Each fault can affect each node.
-    Listed(&'a [Window]),
     OfTest(&'a World),
 }
 
-/// A fault, and the nodes that it can affect if they are known.
-type Reach<'a> = (&'a Window, Option<BTreeSet<usize>>);
+/// A fault, and the nodes that it can affect.
+type Reach<'a> = (&'a Window, BTreeSet<usize>);
 
 /// See the [module](self).
 pub(super) struct Excuses<'a> {
@@ -66,21 +64,20 @@ pub(super) struct Excuses<'a> {
 
 impl<'a> Excuses<'a> {
     pub(super) fn new(faults: Faults<'a>, settings: &Settings) -> Self {
-        let (windows, world) = match faults {
-            Faults::Unknown => (None, None),
-            Faults::Listed(windows) => (Some(windows), None),
-            Faults::OfTest(world) => (Some(world.faults()), Some(world)),
+        let recovery = recovery_time(settings);
+        let Faults::OfTest(world) = faults else {
+            return Self { recovery, faults: None, ignored_calls: BTreeSet::new() };
         };
-        let with_nodes =
-            |window: &'a Window| (window, world.map(|world| reached_nodes(world, &window.action)));
+
+        let with_nodes = |window: &'a Window| (window, reached_nodes(world, &window.action));
         // A correct node responds in spite of duplicates and late messages.
         let can_disturb = |window: &&Window| {
             window.has_effect() && !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
         };
         Self {
-            recovery: recovery_time(settings),
-            faults: windows.map(|windows| windows.iter().filter(can_disturb).map(with_nodes).collect()),
-            ignored_calls: world.map(ignored_calls).unwrap_or_default(),
+            recovery,
+            faults: Some(world.faults().iter().filter(can_disturb).map(with_nodes).collect()),
+            ignored_calls: ignored_calls(world),
         }
     }
 
@@ -109,7 +106,7 @@ impl<'a> Excuses<'a> {
         let affects = |(window, nodes): &Reach<'_>| {
             window.from <= request.completed
                 && window.to.is_none_or(|ended| request.invoked < ended + self.recovery)
-                && (is_refusal || nodes.as_ref().is_none_or(|nodes| nodes.contains(&node)))
+                && (is_refusal || nodes.contains(&node))
         };
         self.faults.as_ref().is_none_or(|faults| faults.iter().any(affects))
     }

@@ -19,7 +19,7 @@ mod tests {
     use super::*;
     use crate::workbench::checker::Verdict;
     use crate::workbench::checker::models::Model;
-    use crate::workbench::history_file::{Limits, read_all};
+    use crate::workbench::history_file::{self, Limits, Values};
     use crate::workbench::verdict::Judgement;
     use crate::workbench::workload::lin_kv::LinKv;
     use crate::workbench::workload::list_append::ListAppend;
@@ -27,9 +27,9 @@ mod tests {
     fn verdict(workload: &dyn Workload, models: &str, file: &str) -> Verdict {
         let mut settings = Settings::default();
         settings.transactions.models = Model::parse_list(models).unwrap();
-        let recorded = read_all(file.as_bytes(), workload, Limits::default()).unwrap();
+        let recorded = history_file::read(file.as_bytes(), workload, Limits::default(), Values::Any).unwrap();
         let (_, history) = &recorded.histories[0];
-        Judgement::with_names(history, workload, &settings, None, Arc::new(recorded.names)).verdict
+        Judgement::of(history, workload, &settings, Arc::new(recorded.names)).verdict
     }
 
     #[test]

@@ -2,8 +2,9 @@
 //!
 //! A stall only delays messages, so it excuses no wrong response. A node can depend on any other node.
 
+use super::counts::count_operations;
 use super::excuses::Faults;
-use super::{Results, count_operations, silence};
+use super::{Results, silence};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;

@@ -41,8 +41,9 @@ impl<'de> Deserialize<'de> for Gaps {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let StoredGaps { gaps, gap_kinds } = StoredGaps::deserialize(deserializer)?;
         let mut kinds = gap_kinds.into_iter();
-        let restore =
-            |sentence: String| restore(kinds.next().unwrap_or_else(|| released_kind(&sentence)), sentence);
+        let restore = |sentence: String| {
+            restore(kinds.next().unwrap_or_else(|| kind_from_sentence(&sentence)), sentence)
+        };
         Ok(gaps.into_iter().map(restore).collect())
     }
 }
@@ -64,7 +65,7 @@ fn with_fixed_sentence(sentence: &str) -> Option<Gap> {
 }
 
 /// Returns the kind of a gap from a version that stored no kinds.
-fn released_kind(sentence: &str) -> GapKind {
+fn kind_from_sentence(sentence: &str) -> GapKind {
     if sentence.starts_with("only ") && sentence.contains(" seeds ran; ") {
         return GapKind::FewSeeds;
     }

@@ -24,6 +24,7 @@ use crate::workbench::text::format::{share, thousands};
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
 pub const PATIENCE: Duration = Duration::from_secs(5);
 
+// The hidden methods of this trait and of `Finding` are for the built-in workloads.
 /// A kind of test. See the [module](super).
 pub trait Workload: fmt::Debug + Send + Sync {
     /// The workload's name, for `-w` and for folders of reports.

@@ -149,7 +149,7 @@ fn check_all(history: &[Invocation], names: &Arc<Names>) -> Box<dyn Finding> {
             reads.push((Timing::of(index, invocation), read.value));
         }
     }
-    Box::new(object::check_counter_with_clients(&adds, reads).located(history, names))
+    Box::new(object::check_counter(&adds, reads).located(history, names))
 }
 
 /// Checks the final reads.

@@ -62,7 +62,7 @@ pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::Set
         Some(Place { node: read.node, at: read.interval.invoked })
     };
     let tied = set_ties::find(history, as_add, as_read);
-    let results = set_full::check_with_final_reads(&adds, &reads, &tied, final_read_without);
+    let results = set_full::check(&adds, &reads, &tied, final_read_without);
     set_full::SetFullResults { names: Arc::clone(names), ..results }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A lower time limit leaves its recovery and its final reads, which cost little in virtual time. A `Stop` omits them.
 
-use super::{EarlyEnd, Stop, World};
+use super::state::{EarlyEnd, Stop, World};
 use crate::time::Duration;
 
 /// The times of the checks, from the first operation on. The last one follows the first timeouts of clients.

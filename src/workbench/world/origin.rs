@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[serde(default, deny_unknown_fields)]
 #[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct Origin {
-    /// The settings in a file show its writer, so the plans of a search need no newer format for it.
+    /// The settings in a file show its writer, so no field states it.
     #[serde(skip)]
     pub(crate) writer: Writer,
     /// Whether the file states even a default origin, because its report would suggest another one.
@@ -57,7 +57,7 @@ pub(crate) struct FailedTask {
 }
 
 impl Origin {
-    /// Whether the file has the field `origin`. Versions up to 0.1.8 refuse such a file.
+    /// Whether the file has the field `origin`.
     pub(crate) fn is_stated(&self) -> bool {
         *self != Self { writer: self.writer, ..Self::default() }
     }

@@ -288,7 +288,6 @@ fn an_error_code_leads_to_the_table_of_errors() {
     }
 }
 
-/// `help_words.txt` has the words of all released versions.
 #[test]
 fn each_word_has_a_help_that_no_other_topic_hides() {
     let (_, list, _) = output(&["help", "glossary"]);
@@ -297,8 +296,7 @@ fn each_word_has_a_help_that_no_other_topic_hides() {
         sections.map(|(_, names)| names.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
     assert!(listed.len() > 10, "{list}");
 
-    let released = include_str!("help_words.txt").lines();
-    let terms: BTreeSet<_> = listed.iter().flat_map(|names| names.split(", ")).chain(released).collect();
+    let terms: BTreeSet<_> = listed.iter().flat_map(|names| names.split(", ")).collect();
     for term in terms {
         let (_, help, error) = output(&["help", term]);
         assert!(help.lines().any(|line| line.starts_with(&format!("{term} ("))), "{term}: {help}{error}");

@@ -3,6 +3,7 @@
 mod bench;
 mod check;
 mod clean;
+mod command_lines;
 mod formats;
 mod help;
 mod inputs;
@@ -11,7 +12,6 @@ mod new;
 mod open;
 mod project;
 mod real_time;
-mod released_commands;
 mod serve;
 mod store;
 mod trace;

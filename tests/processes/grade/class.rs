@@ -113,7 +113,7 @@ fn a_mistake_in_any_task_stops_the_grade_before_it_begins() {
     write_suite(&folder, &[&format!("{ECHO}\nseeds = 1000")]);
     assert!(grade(&folder, "suite.toml --sim --list", 0).contains("seeds 1 to 1000"));
     assert!(
-        grade(&folder, "suite.toml --csv suite.toml/grades.csv", 254).contains("cannot create its folder")
+        grade(&folder, "suite.toml --csv suite.toml/grades.csv", 255).contains("cannot create its folder")
     );
 }
 

@@ -7,6 +7,10 @@ mod rules;
 use super::*;
 use crate::workbench::checker::interval;
 
+fn results_of(history: &History) -> KafkaResults {
+    check(history, &Arc::default())
+}
+
 /// Builds a history of successive operations.
 #[derive(Clone, Default)]
 struct Script {
@@ -76,15 +80,15 @@ impl Script {
 
     /// The names of the anomalies that the checker finds.
     fn found(&self) -> Vec<&'static str> {
-        check(&self.history).anomalies.keys().map(|kind| kind.name()).collect()
+        results_of(&self.history).anomalies.keys().map(|kind| kind.name()).collect()
     }
 
     fn explain(&self) -> Vec<String> {
-        check(&self.history).explain()
+        results_of(&self.history).explain()
     }
 
     fn verdict(&self) -> Verdict {
-        check(&self.history).verdict
+        results_of(&self.history).verdict
     }
 }
 
@@ -238,9 +242,9 @@ fn lag_and_unseen_messages_are_measured_over_time() {
     let mut script = Script::default();
     script.send(0, "x", 1, 0).send(0, "x", 2, 1).assign(1, &["x"], &[]).poll(1, "x", &[(0, 1)]);
     script.poll(1, "x", &[(1, 2)]).send(0, "y", 1, 0);
-    let report = check(&script.history);
+    let report = results_of(&script.history);
     // The second message existed from 2.5 s on. A poll that was invoked at 4 s did not return it.
-    let worst = report.worst_lag.map(|lag| (lag.at.as_micros(), lag.process, lag.lag.as_micros()));
+    let worst = report.worst_lag.map(|lag| (lag.at.as_micros(), lag.process, lag.age.as_micros()));
     assert_eq!(worst, Some((4_000_000, 1, 1_500_000)));
     assert_eq!((report.lags_by_process.len(), report.lags_by_key.len()), (1, 1));
     let unseen = report.unseen.iter().map(|(at, Key(key), count)| (at.as_micros() / 1_000, *key, *count));
@@ -257,7 +261,7 @@ fn many_messages_at_one_offset_are_sorted_once() {
     for value in 0..100_000 {
         script.send(0, "x", value, 0);
     }
-    let report = check(&script.history);
+    let report = results_of(&script.history);
     assert_eq!(report.anomalies[&Kind::InconsistentOffsets].total, 1);
     assert_eq!(report.anomalies[&Kind::Unseen].total, 100_000);
 }

@@ -10,6 +10,10 @@ use crate::workbench::checker::{final_states, interval};
 
 const STEPS: u64 = 1_000_000;
 
+fn results_of(operations: &[RegisterOperation], steps: u64) -> LinearizableResults {
+    check(operations, Ties::Concurrent, steps, &Arc::default())
+}
+
 const fn operation(process: u64, action: Action, from: u64, to: u64) -> RegisterOperation {
     RegisterOperation { key: 3, process, action, interval: interval(from, to), completion: Completion::Ok }
 }
@@ -39,7 +43,7 @@ const fn indeterminate(operation: RegisterOperation) -> RegisterOperation {
 }
 
 fn is_valid(operations: &[RegisterOperation]) -> bool {
-    check(operations, STEPS).verdict == Verdict::Valid
+    results_of(operations, STEPS).verdict == Verdict::Valid
 }
 
 #[test]
@@ -115,7 +119,7 @@ fn only_successful_reads_are_checked() {
 
 #[test]
 fn a_history_without_a_success_is_unknown() {
-    let report = check(&[failed(write(2, 2, 3))], STEPS);
+    let report = results_of(&[failed(write(2, 2, 3))], STEPS);
     assert_eq!(report.verdict, Verdict::Unknown);
     assert_eq!(report.explain(), ["no operation succeeded, so nothing was checked"]);
 }
@@ -129,7 +133,7 @@ fn sentences_have_the_names_of_the_history() {
         .map(|operation| RegisterOperation { key, ..operation });
 
     assert_eq!(
-        check_with_names(&operations, Ties::Concurrent, STEPS, &Arc::new(names)).explain(),
+        check(&operations, Ties::Concurrent, STEPS, &Arc::new(names)).explain(),
         ["not linearizable: c17 read new (line 4) on key key, which could only hold no value; the write of \
           this value failed: c19 changed old to new (line 4, failed)"]
     );
@@ -138,7 +142,7 @@ fn sentences_have_the_names_of_the_history() {
 #[test]
 fn a_sentence_has_at_most_eight_values() {
     for (count, end) in [(7, "or 5 or 6. Maelstrom"), (8, "or 5 or 6 or …. Maelstrom")] {
-        let mut anomaly = check(&[write(1, 0, 1), read_missing(2, 3)], STEPS).anomalies.listed.remove(0);
+        let mut anomaly = results_of(&[write(1, 0, 1), read_missing(2, 3)], STEPS).anomalies.listed.remove(0);
         anomaly.values = (-1..count).map(Some).collect();
         anomaly.order.clear();
         assert!(anomaly.explain(&Names::default()).contains(end), "{count}");
@@ -154,7 +158,7 @@ fn an_operation_is_displayed_with_default_names() {
 fn each_key_is_a_register() {
     let other = |operation| RegisterOperation { key: 4, ..operation };
     assert!(is_valid(&[write(1, 0, 1), other(write(2, 2, 3)), read(1, 4, 5), other(read(2, 4, 5))]));
-    let report = check(&[write(1, 0, 1), other(read(1, 4, 5))], STEPS);
+    let report = results_of(&[write(1, 0, 1), other(read(1, 4, 5))], STEPS);
     assert_eq!((report.keys, report.anomalies.listed[0].operation.key), (2, 4));
 }
 
@@ -167,7 +171,7 @@ fn the_sentence_has_the_first_operation_without_an_order() {
         read(2, 1_100_000, 1_203_000),
         read(9, 2_000_000, 2_100_000),
     ];
-    let report = check(&operations, STEPS);
+    let report = results_of(&operations, STEPS);
     let anomaly = &report.anomalies.listed[0];
     assert_eq!((anomaly.operation, &anomaly.values[..]), (operations[3], &[Some(1), Some(4)][..]));
     assert_eq!(
@@ -182,7 +186,7 @@ fn the_sentence_has_the_first_operation_without_an_order() {
 
 #[test]
 fn the_write_of_a_value_is_named() {
-    let origin = |operations: &[RegisterOperation]| check(operations, STEPS).anomalies.listed[0].origin;
+    let origin = |operations: &[RegisterOperation]| results_of(operations, STEPS).anomalies.listed[0].origin;
     let seen = read(2, 20, 21);
     assert_eq!(origin(&[write(1, 0, 1), seen]), Origin::Nobody);
     let refused = failed(write(2, 2, 3));
@@ -196,7 +200,7 @@ fn the_write_of_a_value_is_named() {
 #[test]
 fn the_missed_write_is_the_newest_one() {
     let missed = |operations: &[RegisterOperation]| {
-        check(operations, STEPS).anomalies.listed[0].missed_write().copied()
+        results_of(operations, STEPS).anomalies.listed[0].missed_write().copied()
     };
     let one = write(1, 0, 1);
     let two = write(2, 2, 3);
@@ -212,7 +216,7 @@ fn the_missed_write_is_the_newest_one() {
 #[test]
 fn a_search_that_takes_too_long_is_unknown() {
     for value in [1, 2] {
-        let report = check(&[write(1, 0, 1), read(value, 2, 3)], 1);
+        let report = results_of(&[write(1, 0, 1), read(value, 2, 3)], 1);
         assert_eq!((report.verdict, report.explain().len()), (Verdict::Unknown, 1));
     }
 }
@@ -274,7 +278,7 @@ proptest! {
         } else {
             Verdict::Unknown
         };
-        prop_assert_eq!(check(&history, STEPS).verdict, verdict);
+        prop_assert_eq!(results_of(&history, STEPS).verdict, verdict);
     }
 
     /// The operations before the anomaly have an order, but not together with the anomaly. `values` has all possible values.
@@ -288,7 +292,7 @@ proptest! {
             let to = times[0].max(times[1]);
             RegisterOperation { completion, ..operation(0, action, from, to) }
         }).collect();
-        let report = check(&history, STEPS);
+        let report = results_of(&history, STEPS);
         let Some(anomaly) = report.anomalies.listed.first() else { return Ok(()) };
 
         let end = anomaly.operation.interval.completed;
@@ -356,7 +360,7 @@ fn with_open_operations(seed: u64, values: i64, has_stale_read: bool) -> Vec<Reg
 fn two_hundred_open_operations_are_decided_in_few_steps() {
     for (seed, values) in [(0, 5), (1, 1_000)] {
         for (has_stale_read, verdict) in [(false, Verdict::Valid), (true, Verdict::Invalid)] {
-            let report = check(&with_open_operations(seed, values, has_stale_read), STEPS);
+            let report = results_of(&with_open_operations(seed, values, has_stale_read), STEPS);
             assert_eq!(report.verdict, verdict, "seed {seed}, {values} values");
         }
     }
@@ -373,7 +377,7 @@ fn an_initial_value_lasts_until_the_first_write() {
 
 #[test]
 fn an_initial_value_is_suggested_only_if_it_changes_the_verdict() {
-    let suggested = |operations: &[RegisterOperation]| check(operations, STEPS).fitting_initial;
+    let suggested = |operations: &[RegisterOperation]| results_of(operations, STEPS).fitting_initial;
     assert_eq!(suggested(&[read(7, 0, 1), write(1, 2, 3)]), Some(7));
     assert_eq!(suggested(&[indeterminate(cas(0, 2, 0, 1)), read(2, 2, 3), read(0, 1, 2)]), Some(0));
     assert_eq!(suggested(&[read(0, 0, 1), write(1, 2, 3), read(0, 4, 5)]), None);
@@ -476,9 +480,9 @@ fn with_fifty_clients() -> Vec<RegisterOperation> {
 #[test]
 fn fifty_clients_with_unique_values_need_no_search() {
     let mut history = with_fifty_clients();
-    assert_eq!(check(&history, 2_000).verdict, Verdict::Valid);
+    assert_eq!(results_of(&history, 2_000).verdict, Verdict::Valid);
 
     let stale = read(history.iter().find_map(RegisterOperation::writes).unwrap(), 15_000, 15_001);
     history.push(stale);
-    assert_eq!(check(&history, 200_000).anomalies.listed[0].operation, stale);
+    assert_eq!(results_of(&history, 200_000).anomalies.listed[0].operation, stale);
 }

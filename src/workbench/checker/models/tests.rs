@@ -27,10 +27,6 @@ impl Anomaly {
     }
 }
 
-fn names(models: &[Model]) -> Vec<&'static str> {
-    models.iter().map(|model| model.name()).collect()
-}
-
 #[test]
 fn every_name_finds_its_model() {
     for (index, (model, names)) in NAMES.iter().enumerate() {
@@ -98,21 +94,6 @@ fn models_forbid_the_same_anomalies_as_in_elle() {
         let (_, expected) = expected.iter().find(|(models, _)| models.contains(&model)).unwrap();
         assert_eq!(forbidden.collect::<BTreeSet<_>>(), expected.split(' ').collect(), "{model}");
     }
-}
-
-#[test]
-fn only_the_weakest_refuted_models_are_named() {
-    let refuted = |anomalies: &[Anomaly]| Refuted::by(anomalies);
-    let single = Anomaly::Cycle(Class::GSingle, Order::Data);
-    let both = refuted(&[single, Anomaly::LostUpdate, Anomaly::Internal]);
-    assert_eq!(names(&both.not), ["cursor-stability", "read-atomic"]);
-    assert!(both.also_not.contains(&StrictSerializable) && both.also_not.contains(&RepeatableRead));
-    assert!(!both.also_not.contains(&MonotonicView));
-    assert_eq!(refuted(&[]), Refuted { not: vec![], also_not: vec![] });
-    assert_eq!(names(&refuted(&[Anomaly::GarbageRead]).not), ["read-uncommitted"]);
-    let garbage = refuted(&[Anomaly::GarbageRead, Anomaly::Internal]);
-    assert_eq!(names(&garbage.not), ["read-atomic"]);
-    assert!(garbage.also_not.contains(&ReadUncommitted));
 }
 
 #[test]

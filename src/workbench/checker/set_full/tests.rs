@@ -7,6 +7,10 @@ use proptest::prelude::*;
 use super::*;
 use crate::workbench::checker::interval;
 
+fn results_of(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
+    check(adds, reads, &TiedAnomalies::default(), |_| None)
+}
+
 const fn add(element: i64, from: u64, to: u64) -> Add {
     Add { element, interval: interval(from, to), completion: Completion::Ok }
 }
@@ -26,7 +30,7 @@ enum Class {
 
 /// Returns the class of the only element of a history.
 fn class(adds: &[Add], reads: &[Read<'_>]) -> Class {
-    let report = check(adds, reads);
+    let report = results_of(adds, reads);
     let latency = report.stable_latencies.map(|latencies| latencies.max.as_micros());
     match (report.verdict, report.lost.total, report.stale.total, report.never_read.total, latency) {
         (Verdict::Valid, 0, 0, 0, Some(0)) => Class::Stable,
@@ -95,7 +99,7 @@ fn an_element_is_lost_if_one_of_two_simultaneous_last_reads_lacks_it() {
 #[test]
 fn several_adds_of_an_element_count_as_one() {
     let adds = [add(7, 50, 60), add(7, 10, 20)];
-    let report = check(&adds, &[read(&[7], 15, 30)]);
+    let report = results_of(&adds, &[read(&[7], 15, 30)]);
     assert_eq!((report.attempts, report.acknowledged, report.stable), (1, 1, 1));
     assert_eq!(class(&adds, &[read(&[], 30, 40)]), Class::Lost);
 }
@@ -104,7 +108,7 @@ fn several_adds_of_an_element_count_as_one() {
 fn a_history_without_reads_is_unknown() {
     assert_eq!(class(&[add(7, 10, 20)], &[]), Class::NeverRead);
     assert_eq!(
-        check(&[add(7, 10, 20)], &[]).explain(),
+        results_of(&[add(7, 10, 20)], &[]).explain(),
         ["no read shows an added value, so nothing was checked"]
     );
 }
@@ -114,13 +118,13 @@ fn a_read_shows_no_element_before_its_add() {
     let adds = [add(7, 10, 20)];
     assert_eq!(class(&adds, &[read(&[7], 0, 10)]), Class::Stable);
 
-    let report = check(&adds, &[read(&[7], 0, 9)]);
+    let report = results_of(&adds, &[read(&[7], 0, 9)]);
     assert_eq!((report.verdict, report.unexpected.total), (Verdict::Invalid, 1));
 }
 
 #[test]
 fn a_read_shows_no_element_without_an_add() {
-    let report = check(&[], &[read(&[i64::MIN, 0, i64::MAX], 30, 40)]);
+    let report = results_of(&[], &[read(&[i64::MIN, 0, i64::MAX], 30, 40)]);
     assert_eq!((report.verdict, report.unexpected.total, report.attempts), (Verdict::Invalid, 3, 0));
 }
 
@@ -128,7 +132,7 @@ fn a_read_shows_no_element_without_an_add() {
 fn a_read_shows_no_element_whose_adds_all_failed() {
     let failed = |from, to| Add { completion: Completion::Fail, ..add(7, from, to) };
     let reads = [read(&[7], 5_000, 6_000)];
-    let report = check(&[failed(0, 1_000), failed(2_000, 3_000)], &reads);
+    let report = results_of(&[failed(0, 1_000), failed(2_000, 3_000)], &reads);
     assert_eq!((report.verdict, report.attempts, report.acknowledged), (Verdict::Invalid, 1, 0));
     assert_eq!(
         report.explain(),
@@ -143,7 +147,7 @@ fn a_read_shows_no_element_whose_adds_all_failed() {
 fn copies_are_valid_and_reported_with_the_first_read_that_has_the_most() {
     let on_node = |node, elements, at| Read { node, ..read(elements, at, at) };
     let reads = [on_node(0, &[7, 7][..], 30), on_node(1, &[7, 7, 7], 40), on_node(0, &[7, 7, 7], 50)];
-    let report = check(&[add(7, 10, 20)], &reads);
+    let report = results_of(&[add(7, 10, 20)], &reads);
     assert_eq!(report.verdict, Verdict::Valid);
     assert_eq!(report.duplicated.listed, [Duplicate { element: 7, copies: 3, read: reads[1].response() }]);
 }
@@ -154,7 +158,7 @@ fn explanations_use_the_values_and_lines_of_a_recorded_history() {
     names.events = (1..=4).map(|line| (line, None)).collect();
     let element = names.number(&"apple".into(), None);
 
-    let report = check(&[add(element, 0, 1_000)], &[read(&[], 2_000, 3_000)]);
+    let report = results_of(&[add(element, 0, 1_000)], &[read(&[], 2_000, 3_000)]);
     assert_eq!(
         SetFullResults { names: Arc::new(names), ..report }.explain(),
         ["lost value apple: known at line 2, missing from the read of n3 at line 3"]
@@ -165,7 +169,7 @@ fn explanations_use_the_values_and_lines_of_a_recorded_history() {
 fn explanations_name_the_element_and_the_read() {
     let adds = [add(7, 1_000_000, 1_500_000), add(8, 1_000_000, 1_500_000), add(9, 3_000_000, 3_500_000)];
     let reads = [read(&[7, 9, 8, 5, 8], 1_600_000, 1_700_000), read(&[8], 2_000_000, 2_250_000)];
-    let report = check(&adds, &reads);
+    let report = results_of(&adds, &reads);
     assert_eq!((report.verdict, report.attempts, report.acknowledged), (Verdict::Invalid, 3, 3));
     assert_eq!(
         report.explain(),
@@ -183,7 +187,7 @@ fn explanations_name_the_element_and_the_read() {
 fn only_the_first_lost_element_has_the_note_about_maelstrom() {
     let adds = [add(7, 10, 20), add(8, 10, 20)];
     let notes = |reads: &[Read<'_>]| {
-        let sentences = check(&adds, reads).explain();
+        let sentences = results_of(&adds, reads).explain();
         sentences
             .iter()
             .map(|sentence| sentence.contains("Maelstrom does not report this"))
@@ -198,7 +202,7 @@ fn only_the_first_lost_element_has_the_note_about_maelstrom() {
 fn elements_can_be_any_integers_and_be_added_twice() {
     let values = [i64::MIN, -1, 0, 5, i64::MAX];
     let adds = [values.map(|value| add(value, 50, 60)), values.map(|value| add(value, 10, 20))].concat();
-    let report = check(&adds, &[read(&values, 15, 30), read(&[1, i64::MAX - 1, i64::MIN + 1], 1, 2)]);
+    let report = results_of(&adds, &[read(&values, 15, 30), read(&[1, i64::MAX - 1, i64::MIN + 1], 1, 2)]);
     assert_eq!((report.attempts, report.acknowledged, report.stable), (5, 5, 5));
     assert_eq!(report.unexpected.total, 3);
 }
@@ -308,7 +312,7 @@ proptest! {
         let reads: Vec<_> = reads.into_iter().map(read).collect();
         let expected = Summary::by_definition(&adds, &reads);
 
-        let report = check(&adds, &reads);
+        let report = results_of(&adds, &reads);
         prop_assert_eq!(&Summary::from_results(&report), &expected);
 
         let mut latencies: Vec<_> = expected.stale.iter().map(|&(_, micros)| Duration::from_micros(micros)).collect();
@@ -324,7 +328,7 @@ proptest! {
 fn the_note_about_maelstrom_needs_a_history_that_maelstrom_passes() {
     let adds = [add(7, 10, 20), add(8, 10, 20), Add { completion: Completion::Fail, ..add(9, 10, 20) }];
     let has_note = |first: &[i64], last: &[i64]| {
-        let results = check(&adds, &[read(first, 50, 60), read(last, 50, 60)]);
+        let results = results_of(&adds, &[read(first, 50, 60), read(last, 50, 60)]);
         assert_eq!(results.verdict, Verdict::Invalid);
         results.explain().concat().contains(UNREPORTED)
     };
@@ -336,7 +340,7 @@ fn the_note_about_maelstrom_needs_a_history_that_maelstrom_passes() {
     assert!(has_note(&[7, 8], &[7, 8, 9]));
     assert!(!has_note(&[7, 8], &[7, 9]));
 
-    let refused_and_lost = check(&adds, &[read(&[7, 8, 9], 30, 40), read(&[7, 8], 50, 60)]);
+    let refused_and_lost = results_of(&adds, &[read(&[7, 8, 9], 30, 40), read(&[7, 8], 50, 60)]);
     assert!(!refused_and_lost.explain().concat().contains(UNREPORTED));
 }
 
@@ -344,7 +348,7 @@ fn the_note_about_maelstrom_needs_a_history_that_maelstrom_passes() {
 fn a_lost_element_that_is_not_listed_prevents_the_note_about_maelstrom() {
     let shown: Vec<i64> = (0..1_000).collect();
     let adds: Vec<_> = (0..=1_000).map(|element| add(element, 10, 20)).collect();
-    let results = check(&adds, &[read(&[], 50, 60), read(&shown, 50, 60)]);
+    let results = results_of(&adds, &[read(&[], 50, 60), read(&shown, 50, 60)]);
     assert!(results.lost.listed.iter().all(|missing| missing.is_stable_in_maelstrom));
     assert!(!results.explain().concat().contains(UNREPORTED));
 }

@@ -17,7 +17,7 @@ use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::{until_failure, widened};
 use crate::workbench::explore::shrink::trials::with_threads;
-use crate::workbench::explore::shrink::{Options, Shrunk, hash_of, shrink_with};
+use crate::workbench::explore::shrink::{Options, Shrunk, hash_of, shrink};
 use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::Results;
@@ -276,8 +276,7 @@ impl Reducer<'_> {
             Options { seeds, has_fixed_nodes: self.has_fixed_nodes(), skips_passed, keeps_times, hints };
         let has_time = || self.is_before(time);
         let still_fails = |plan: &Plan| self.fails_while(plan, &has_time);
-        let mut shrunk =
-            with_threads(jobs, &still_fails, &has_time, |trials| shrink_with(plan, options, trials));
+        let mut shrunk = with_threads(jobs, &still_fails, &has_time, |trials| shrink(plan, options, trials));
         // The last test may have been abandoned, and then proves nothing.
         shrunk.is_minimal &= has_time();
         shrunk

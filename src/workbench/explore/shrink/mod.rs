@@ -23,7 +23,7 @@ use self::changes::{
     has_target, merged_node, no_idle_workers, no_latency, one_worker_per_node, shorter, simpler_crashes,
     without_kind,
 };
-use self::trials::{OneThread, Trials};
+use self::trials::Trials;
 use crate::time::Duration;
 use crate::workbench::environment::network::mix;
 use crate::workbench::world::plan::Plan;
@@ -46,41 +46,22 @@ pub struct Shrunk {
     pub is_minimal: bool,
 }
 
-/// Reduces a plan that fails and contains operations.
-///
-/// `still_fails` runs a plan and returns whether it fails in the same way. `may_go_on` returns `false` when the time
-/// is over. A changed plan is tried with at most `seeds` seeds, because nodes that use random numbers may fail only
-/// with some seeds.
-pub fn shrink(
-    plan: Plan,
-    seeds: u64,
-    mut still_fails: impl FnMut(&Plan) -> bool,
-    mut may_go_on: impl FnMut() -> bool,
-) -> Shrunk {
-    let mut trials = OneThread { still_fails: &mut still_fails, has_time: &mut may_go_on };
-    shrink_with(
-        plan,
-        Options { seeds, has_fixed_nodes: false, skips_passed: false, keeps_times: false, hints: Vec::new() },
-        &mut trials,
-    )
-}
-
-/// What [`shrink_with`] may try.
-pub(crate) struct Options {
-    /// Maximum number of seeds for each changed plan.
-    pub(crate) seeds: u64,
+/// What [`shrink`] may try.
+pub struct Options {
+    /// Maximum number of seeds for each changed plan. Nodes that use random numbers may fail only with some seeds.
+    pub seeds: u64,
     /// Whether the plan has to keep all its nodes.
-    pub(crate) has_fixed_nodes: bool,
+    pub has_fixed_nodes: bool,
     /// Whether a plan that has passed is not run again. This pays if tests are slow and repeat exactly.
-    pub(crate) skips_passed: bool,
+    pub skips_passed: bool,
     /// Whether the times of operations and faults have to stay. In real time, a tighter plan fails less often.
-    pub(crate) keeps_times: bool,
+    pub keeps_times: bool,
     /// Smaller plans that probably fail, the smallest first.
-    pub(crate) hints: Vec<Plan>,
+    pub hints: Vec<Plan>,
 }
 
-/// Like [`shrink`], with any way to run the changed plans.
-pub(crate) fn shrink_with(plan: Plan, options: Options, trials: &mut dyn Trials) -> Shrunk {
+/// Reduces a plan that fails and contains operations. `trials` runs the changed plans.
+pub fn shrink(plan: Plan, options: Options, trials: &mut dyn Trials) -> Shrunk {
     let Options { seeds, has_fixed_nodes, skips_passed, keeps_times, hints } = options;
     let mut shrinker = Shrinker {
         fixed_nodes: has_fixed_nodes.then_some(plan.settings.nodes),
@@ -411,7 +392,7 @@ mod tests {
     /// Reduces a plan with fixed nodes that fails as long as one of its faults has this text.
     fn shrunk(plan: Plan, needed: &str, jobs: usize) -> Shrunk {
         let still_fails = |plan: &Plan| actions(plan).iter().any(|action| action.contains(needed));
-        with_threads(jobs, &still_fails, &|| true, |trials| shrink_with(plan, OPTIONS, trials))
+        with_threads(jobs, &still_fails, &|| true, |trials| shrink(plan, OPTIONS, trials))
     }
 
     #[test]
@@ -438,7 +419,9 @@ mod tests {
                 plan.operations.iter().flatten().map(|operation| operation.worker % plan.settings.nodes);
             nodes.clone().count() == 4 && nodes.collect::<BTreeSet<_>>().len() > 1
         };
-        assert_eq!(shrink(plan, 1, still_fails, || true).plan.settings.nodes, 2);
+        let options = Options { seeds: 1, has_fixed_nodes: false, skips_passed: false, ..OPTIONS };
+        let shrunk = with_threads(1, &still_fails, &|| true, |trials| shrink(plan, options, trials));
+        assert_eq!(shrunk.plan.settings.nodes, 2);
     }
 
     #[test]
@@ -449,7 +432,7 @@ mod tests {
             actions(plan) == ["pause n0,n1"]
         };
         let pause = plan(["pause n0,n1 at 1s for 1s".to_owned()]);
-        let shrunk = with_threads(1, &still_fails, &|| true, |trials| shrink_with(pause, OPTIONS, trials));
+        let shrunk = with_threads(1, &still_fails, &|| true, |trials| shrink(pause, OPTIONS, trials));
         assert_eq!(shrunk.tries, tried.into_inner().unwrap().len());
     }
 

@@ -8,29 +8,31 @@ use std::thread::{self, ScopedJoinHandle};
 use crate::workbench::world::plan::Plan;
 
 /// Plans in the order of preference. An iterator makes each plan only when it is needed.
-pub(crate) type Candidates<'a> = dyn Iterator<Item = Plan> + 'a;
+pub type Candidates<'a> = dyn Iterator<Item = Plan> + 'a;
 
 /// A way to run candidates.
-pub(crate) trait Trials {
+pub trait Trials {
     /// Runs candidates until one fails in the wanted way, or the time is over.
     fn run(&mut self, candidates: &mut Candidates<'_>) -> Round;
 }
 
 /// The result of [`Trials::run`].
 #[derive(Default)]
-pub(crate) struct Round {
+pub struct Round {
     /// The first candidate that failed, with its index.
-    pub(crate) failed: Option<(usize, Plan)>,
+    pub failed: Option<(usize, Plan)>,
     /// Number of tests that were run.
-    pub(crate) tries: usize,
+    pub tries: usize,
     /// Whether a candidate was not run because the time was over.
-    pub(crate) is_late: bool,
+    pub is_late: bool,
 }
 
 /// Runs candidates on the calling thread.
-pub(super) struct OneThread<'a> {
-    pub(super) still_fails: &'a mut dyn FnMut(&Plan) -> bool,
-    pub(super) has_time: &'a mut dyn FnMut() -> bool,
+pub struct OneThread<'a> {
+    /// Runs a plan, and returns whether it fails in the wanted way.
+    pub still_fails: &'a mut dyn FnMut(&Plan) -> bool,
+    /// Returns `false` when the time is over.
+    pub has_time: &'a mut dyn FnMut() -> bool,
 }
 
 impl Trials for OneThread<'_> {

@@ -35,8 +35,7 @@ impl Judgement {
         names: &Arc<Names>,
     ) -> (usize, Self) {
         let errors = describe_errors(histories.iter().flat_map(|(_, history)| history), names);
-        let check =
-            |history: &[Invocation]| Self::with_names(history, workload, settings, None, Arc::clone(names));
+        let check = |history: &[Invocation]| Self::of(history, workload, settings, Arc::clone(names));
         let (index, mut worst) = histories
             .iter_mut()
             .map(|(_, history)| Self::with_ties(history, check))

@@ -4,7 +4,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::workbench::history_file::{Limits, read_all};
+use crate::workbench::history_file::{self, Limits, Values};
 use crate::workbench::workload;
 
 /// An operation of a file. Its times are milliseconds.
@@ -64,7 +64,7 @@ fn check(name: &str, entries: &[Entry], has_times: bool) -> Judgement {
 fn check_file(name: &str, file: &str) -> Judgement {
     let workload =
         workload::checkable(&workload::ALL).into_iter().find(|known| known.name() == name).unwrap();
-    let mut recorded = read_all(file.as_bytes(), workload, Limits::default()).unwrap();
+    let mut recorded = history_file::read(file.as_bytes(), workload, Limits::default(), Values::Any).unwrap();
     Judgement::of_file(&mut recorded.histories, workload, &Settings::default(), &Arc::new(recorded.names)).1
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::messages::{COMMIT, LIST, POLL, SEND};
-use super::polls::Polls;
+use super::polls;
 use super::value::{Sent, assign, assigned, highest_offsets, keys_of, requested_send};
 use crate::workbench::checker::kafka::Start;
 use crate::workbench::history::data::Data;
@@ -11,13 +11,12 @@ use crate::workbench::history::{NO_ANSWER, Operation, Outcome};
 use crate::workbench::workload::contract::{CallFailure, Client, Step};
 use crate::workbench::workload::rpc::{MalformedReply, Reply, RequestBody};
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Consumer {
     /// The next offset to poll of each key.
     offsets: BTreeMap<Box<str>, i64>,
     /// The result of a poll whose offsets are being committed.
     polled: Option<Data>,
-    polls: Polls,
 }
 
 impl Client for Consumer {
@@ -79,10 +78,6 @@ impl Client for Consumer {
 }
 
 impl Consumer {
-    pub(super) const fn new(polls: Polls) -> Self {
-        Self { offsets: BTreeMap::new(), polled: None, polls }
-    }
-
     /// Completes an `assign`.
     fn handle_committed_offsets(&mut self, operation: &Operation, committed: Data) -> Step {
         // Like Maelstrom's client, ignore the committed offsets, because some nodes have no messages there yet.
@@ -98,7 +93,7 @@ impl Consumer {
 
     /// Commits the offsets of the polled messages, if there are any.
     fn handle_poll_ok(&mut self, messages: Data, request: &mut RequestBody) -> Step {
-        let value = self.polls.result(messages);
+        let value = polls::result(messages);
         let highest: Vec<_> = highest_offsets(&value).collect();
         if highest.is_empty() {
             return Step::ok(value);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::polls::Polls;
+use super::polls;
 use super::value::{acknowledged_send, assign, highest_offsets};
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::settings::Settings;
@@ -34,7 +34,6 @@ const FINAL_MESSAGES_MAX: usize = 5_000;
 #[derive(Debug)]
 pub(super) struct Logs {
     keys: KeyPool,
-    polls: Polls,
     /// The operation that follows the last `assign`.
     pending: Option<Operation>,
     ends: BTreeMap<Box<str>, Ends>,
@@ -83,7 +82,6 @@ impl Logs {
         let clients = settings.workers.max(1);
         Self {
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), Some(settings.max_writes_per_key)),
-            polls: Polls::new(settings),
             pending: None,
             ends: BTreeMap::new(),
             unpolled: BTreeSet::new(),
@@ -120,7 +118,7 @@ impl Logs {
     /// A send or a poll, and a key for the assign that may come before it.
     fn send_or_poll(&mut self, cx: &mut GeneratorContext<'_>) -> (i64, Operation) {
         let (key, message) = self.keys.draw(cx.rng);
-        let Some(message) = message else { return (key, self.polls.request()) };
+        let Some(message) = message else { return (key, polls::request()) };
         let send = Data::List(vec!["send".into(), (&*key.to_string()).into(), message.into()]);
         (key, Operation::new("send", Data::List(vec![send])))
     }
@@ -248,13 +246,13 @@ impl Generator for Logs {
             }
             FinalPhase::Waiting => {
                 state.phase = FinalPhase::Polling;
-                FinalStep::Do(self.polls.request())
+                FinalStep::Do(polls::request())
             }
         }
     }
 
     fn probe(&mut self, _: usize, _: &mut GeneratorContext<'_>) -> Operation {
-        self.polls.request()
+        polls::request()
     }
 }
 

@@ -85,8 +85,8 @@ impl Workload for Kafka {
         Box::new(Logs::new(settings))
     }
 
-    fn client(&self, settings: &Settings) -> Box<dyn Client> {
-        Box::new(Consumer::new(polls::Polls::new(settings)))
+    fn client(&self, _: &Settings) -> Box<dyn Client> {
+        Box::new(Consumer::default())
     }
 
     fn may_need_a_leader(&self) -> bool {
@@ -157,7 +157,7 @@ impl Workload for Kafka {
     }
 
     fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
-        Box::new(kafka::check_with_names(&compact(history), names))
+        Box::new(kafka::check(&compact(history), names))
     }
 }
 
@@ -267,7 +267,7 @@ impl Finding for kafka::KafkaResults {
                 "time_us": lag.at.as_micros(),
                 "process": lag.process,
                 "key": self.key_name(lag.key),
-                "lag_us": lag.lag.as_micros(),
+                "lag_us": lag.age.as_micros(),
             })
         });
         vec![

@@ -140,7 +140,7 @@ impl Workload for LinKv {
         let (operations, initial) = operations_and_initial(history, settings);
         let ties = Ties::of(history);
         Box::new(match initial {
-            None => linearizable::check_with_names(&operations, ties, STEPS_MAX, names),
+            None => linearizable::check(&operations, ties, STEPS_MAX, names),
             initial => linearizable::check_from(Rules { initial, ties }, &operations, STEPS_MAX, names),
         })
     }

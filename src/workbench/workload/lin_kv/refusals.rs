@@ -69,7 +69,7 @@ fn error_code(invocation: &Invocation) -> Option<ErrorCode> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workbench::history_file::{Limits, read_all};
+    use crate::workbench::history_file::{self, Limits, Values};
     use crate::workbench::workload::lin_kv::LinKv;
 
     #[test]
@@ -94,7 +94,8 @@ mod tests {
                  {{:process 0 :type :invoke :f :{f} :value {value}}}
                  {{:process 0 :type :fail :f :{f} :value {value} :error {error}}}"
             );
-            let recorded = read_all(file.as_bytes(), &LinKv, Limits::default()).unwrap();
+            let recorded =
+                history_file::read(file.as_bytes(), &LinKv, Limits::default(), Values::Any).unwrap();
             let found =
                 wrong_refusal(&recorded.histories[0].1, &Settings::default(), &recorded.names).unwrap();
             assert_eq!(found.is_some(), is_wrong, "{file}: {found:?}");

@@ -169,6 +169,7 @@ const fn row_top(row: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::checker::set_full::TiedAnomalies;
     use crate::workbench::checker::{Completion, Interval, set_full};
     use crate::workbench::history::Record;
     use crate::workbench::history::{Operation, Outcome};
@@ -182,7 +183,12 @@ mod tests {
             [0, 1_000].map(Instant::from_micros).map(|at| Interval { invoked: at, completed: at });
 
         let add = set_full::Add { element, interval: first, completion: Completion::Ok };
-        let results = set_full::check(&[add], &[set_full::Read { node: 1, interval: second, elements: &[] }]);
+        let results = set_full::check(
+            &[add],
+            &[set_full::Read { node: 1, interval: second, elements: &[] }],
+            &TiedAnomalies::default(),
+            |_| None,
+        );
         let read = Invocation {
             process: 0,
             node: 1,
@@ -211,7 +217,12 @@ mod tests {
             completed: Instant::from_micros(micros),
         };
         let add = set_full::Add { element, interval: at(0), completion: Completion::Ok };
-        let results = set_full::check(&[add], &[set_full::Read { node: 1, interval: at(3), elements: &[] }]);
+        let results = set_full::check(
+            &[add],
+            &[set_full::Read { node: 1, interval: at(3), elements: &[] }],
+            &TiedAnomalies::default(),
+            |_| None,
+        );
 
         let answers = [Data::list(["apple".into(), 5.into()]), Data::list(["pear".into()]), Data::Null];
         let history: Vec<_> = (1..)

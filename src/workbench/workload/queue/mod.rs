@@ -147,9 +147,7 @@ fn check(
         .map(|drain| drain.interval.invoked)
         .min();
     let clients = object::Clients { history, enqueues: &enqueue_indices };
-    Box::new(
-        object::check_queue_with_drains(&enqueues, &dequeues, first_drain, clients).located(history, names),
-    )
+    Box::new(object::check_queue(&enqueues, &dequeues, first_drain, clients).located(history, names))
 }
 
 /// Removes from each drain the effects of the dequeues that it has recorded.

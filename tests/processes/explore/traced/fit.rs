@@ -108,7 +108,7 @@ fn the_time_scale_of_a_plan_excuses_a_longer_start() {
         run_in(&root, "test --sim --plan plan.json --bin ./node.py -- never-ready", status);
     }
     let plan = fs::read_to_string(root.join("store/latest/plan.json")).unwrap();
-    assert!(plan.contains(r#""version": 3"#) && plan.contains(r#""time_scale": 2"#), "{plan}");
+    assert!(plan.contains(r#""time_scale": 2"#), "{plan}");
 }
 
 #[test]
@@ -208,16 +208,13 @@ fn a_search_of_registers_reads_each_written_key_at_the_end() {
     let flags =
         "-w lin-kv --node-count 2 --concurrency 4 --rate 50 --time-limit 3 --nemesis none --sim --seed 1";
     run_in(&root, &format!("test {flags} --bin ./node.py -- forgets"), 0);
-    assert_eq!(latest_plan(&root)["version"], 2);
+    assert!(latest_plan(&root)["keeps_evidence"].is_null());
 
     let search = format!("explore {flags} --seeds 1 --shrink 600 --bin ./node.py --");
     run_in(&root, &format!("{search} leader"), 0);
     run_in(&root, &format!("{search} forgets"), 1);
     let plan = latest_plan(&root);
-    assert_eq!(
-        (&plan["version"], &plan["keeps_evidence"], latest_operations(&root)),
-        (&3.into(), &true.into(), 1)
-    );
+    assert_eq!((&plan["keeps_evidence"], latest_operations(&root)), (&true.into(), 1));
     run_in(&root, "test --last --bin ./node.py -- forgets", 1);
     run_in(&root, "test --last --bin ./node.py", 0);
 }
@@ -302,9 +299,9 @@ for line in sys.stdin:
 
     let plan = r#"{"workload": "echo", "nodes": 2, "latency": "100ms", "quick_set_up": true}"#;
     fs::write(root.join("plan.json"), plan).unwrap();
-    for (argument, version) in [("linked", 3), ("alone", 1)] {
+    for (argument, is_kept) in [("linked", true), ("alone", false)] {
         run_in(&root, &format!("test --sim --plan plan.json --bin ./node.py -- {argument}"), 0);
-        assert_eq!(latest_plan(&root)["version"], version);
+        assert_eq!(latest_plan(&root)["quick_set_up"] == true, is_kept);
     }
 }
 

@@ -111,13 +111,13 @@ fn a_store_that_stays_read_only_fails_a_search_and_its_plan() {
     for workload in ["lin-kv", "g-counter", "txn-list-append"] {
         let output = run_in(&root, &format!("{SEARCH} -w {workload} {WITH_KILLS} -- read-only"), 1);
         assert!(output.contains("no node accepted a write") && output.contains("stale lock"), "{output}");
-        assert_eq!(latest_plan(&root)["version"], 4);
+        assert_eq!(latest_plan(&root)["requires_write"], true);
 
         run_in(&root, "test --last --bin ./node.py -- read-only", 1);
         let output = run_in(&root, "test --last --bin ./node.py -- hangs", 1);
         assert!(output.contains("got no response (n0)"), "{output}");
         run_in(&root, "test --last --bin ./node.py -- late", 0);
-        assert!(latest_plan(&root)["version"].as_u64() < Some(4));
+        assert!(latest_plan(&root)["requires_write"].is_null());
     }
 }
 

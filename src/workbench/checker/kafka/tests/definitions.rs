@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::Script;
+use super::{Script, results_of};
 use crate::workbench::checker::kafka::*;
 use crate::workbench::checker::{Interval, interval};
 
@@ -208,7 +208,7 @@ proptest! {
             script.history.push(LogOperation { process, node: None, interval, completion, action });
         }
 
-        let anomalies = check(&script.history).anomalies;
+        let anomalies = results_of(&script.history).anomalies;
         let found = anomalies.iter().filter(|(kind, _)| !ELSEWHERE.contains(kind));
         let found: BTreeMap<_, _> = found.map(|(kind, findings)| (kind.name(), findings.total)).collect();
         prop_assert_eq!(found, Naive::count(&script.history));

@@ -3,7 +3,7 @@
 use super::*;
 
 fn first(script: &Script, kind: Kind) -> Anomaly {
-    check(&script.history).anomalies[&kind].listed[0].clone()
+    results_of(&script.history).anomalies[&kind].listed[0].clone()
 }
 
 fn missed(send: usize, message: &str, polls: &[usize]) -> Cause {
@@ -12,7 +12,7 @@ fn missed(send: usize, message: &str, polls: &[usize]) -> Cause {
 
 /// The time of the poll with the highest lag, and the lag, in milliseconds.
 fn worst_lag(script: &Script) -> Option<(u64, u64)> {
-    check(&script.history).worst_lag.map(|lag| (lag.at.as_micros() / 1_000, lag.lag.as_micros() / 1_000))
+    results_of(&script.history).worst_lag.map(|lag| (lag.at.as_micros() / 1_000, lag.age.as_micros() / 1_000))
 }
 
 #[test]
@@ -25,7 +25,7 @@ fn sentences_have_the_names_of_clients() {
 
     let names = Arc::new(Names::of_clients([(0, 10), (1, 11), (2, 12)].into()));
     assert_eq!(
-        check_with_names(&script.history, &names).explain(),
+        check(&script.history, &names).explain(),
         [
             "unseen: key x: message 1 at offset 0 was acknowledged (c10, n2 at 1.500 s), but no poll returned it by the \
              end of the test",
@@ -62,7 +62,7 @@ fn the_longest_skip_is_listed_first() {
     let mut script = log();
     script.poll(1, "x", &[(0, 0), (20, 2)]).poll(2, "x", &[(0, 0), (30, 3)]);
     assert_eq!(first(&script, Kind::SkipInPoll).operation, 6);
-    assert_eq!(check(&script.history).broken, [(Key(0), Some(30))]);
+    assert_eq!(results_of(&script.history).broken, [(Key(0), Some(30))]);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn only_the_first_cases_have_a_cause() {
     for value in 0..4 {
         script.send(0, "x", value, value);
     }
-    let results = check(&script.history);
+    let results = results_of(&script.history);
     let listed = &results.anomalies[&Kind::Unseen].listed;
     assert!(listed.iter().map(|anomaly| anomaly.cause.is_some()).eq([true, true, true, false]));
 }
@@ -167,7 +167,7 @@ fn requests_that_never_succeeded_are_reported() {
     );
 
     script.push(1, Completion::Ok, poll(Commit::Ok)).assign(1, &[], &[]);
-    let results = check(&script.history);
+    let results = results_of(&script.history);
     assert_eq!(results.explain(), NONE);
     assert_eq!((results.sent, results.polled), (4, 4));
     assert_eq!((results.commits, results.commits_ok, results.lists), (2, 1, (2, 1)));
@@ -199,8 +199,8 @@ fn each_interval_has_its_highest_lag() {
     script.now = 799_000_000;
     script.push(2, Completion::Info, Action::Crash);
 
-    let results = check(&script.history);
-    assert!(results.lags_by_key.iter().map(|lag| lag.lag.as_micros()).eq([1_500_000, 2_500_000]));
+    let results = results_of(&script.history);
+    assert!(results.lags_by_key.iter().map(|lag| lag.age.as_micros()).eq([1_500_000, 2_500_000]));
     assert_eq!(results.lags_by_process, results.lags_by_key);
     assert_eq!(worst_lag(&script), Some((5_000, 2_500)));
 }
@@ -210,5 +210,5 @@ fn a_message_that_is_polled_by_its_acknowledgement_is_never_unseen() {
     let mut script = script();
     script.send(0, "x", 1, 0);
     script.without_pause().without_pause().poll(1, "x", &[(0, 1)]);
-    assert_eq!(check(&script.history).unseen, []);
+    assert_eq!(results_of(&script.history).unseen, []);
 }

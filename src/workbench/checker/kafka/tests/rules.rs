@@ -161,19 +161,20 @@ fn an_indeterminate_send_can_extend_the_log_but_a_crash_cannot() {
 #[test]
 fn only_a_later_process_of_the_same_node_replaces_failed_final_polls() {
     let failed = script().at_node(0).rewind(1, &["x"]).empty_poll(1, Completion::Info).clone();
-    let later_at = |node| check(&failed.clone().at_node(node).rewind(2, &["x"]).poll(2, "x", &[]).history);
+    let later_at =
+        |node| results_of(&failed.clone().at_node(node).rewind(2, &["x"]).poll(2, "x", &[]).history);
     assert_eq!(later_at(0).blind, [0; 0]);
     assert_eq!(later_at(1).blind, [1]);
 
     let mut earlier = script();
     earlier.at_node(0).rewind(2, &["x"]).poll(2, "x", &[]);
     earlier.rewind(1, &["x"]).empty_poll(1, Completion::Info);
-    assert_eq!(check(&earlier.history).blind, [1]);
+    assert_eq!(results_of(&earlier.history).blind, [1]);
 }
 
 #[test]
 fn final_polls_follow_a_rewind() {
-    let blind = |script: &Script| check(&script.history).blind;
+    let blind = |script: &Script| results_of(&script.history).blind;
     assert_eq!(blind(script().poll(1, "x", &[]).rewind(1, &["x"]).empty_poll(1, Completion::Fail)), [1]);
     assert_eq!(blind(script().assign(1, &["x"], &[]).empty_poll(1, Completion::Fail)), [0; 0]);
     assert_eq!(blind(script().rewind(1, &["x"])), [0; 0]);
@@ -188,7 +189,7 @@ fn indeterminate_sends_are_part_of_the_log_once_they_are_polled() {
     skips.poll(0, "x", &[(1, 1), (2, 2)]).poll(1, "x", &[(3, 3)]).poll(0, "x", &[(4, 4)]);
     skips.send(2, "x", 6, 6).poll(0, "x", &[(7, 7)]);
     assert_eq!(skips.found(), ["lost-write", "unseen", "poll-skip"]);
-    assert_eq!(check(&skips.history).anomalies[&Kind::Skip].total, 2);
+    assert_eq!(results_of(&skips.history).anomalies[&Kind::Skip].total, 2);
 
     let mut twice = script();
     twice.send(0, "x", 1, 1).attempt(1, "x", 2, Completion::Info).poll(2, "x", &[(2, 2), (3, 1)]);

@@ -94,7 +94,7 @@ fn peaks_by_span(results: &KafkaResults, end_us: u64) -> BTreeMap<Key, Vec<Optio
 /// A chart of lags by client or by key. The series with the largest lags have their own colours.
 pub(super) fn lags(lags: &[Lag], by: &str, series_name: impl Fn(&Lag) -> String) -> Option<Picture> {
     let end = lags.iter().map(|lag| lag.at).max()?;
-    let longest = lags.iter().map(|lag| lag.lag).max()?.max(Duration::from_micros(1));
+    let longest = lags.iter().map(|lag| lag.age).max()?.max(Duration::from_micros(1));
     let legend = legend(worst_series(lags, &series_name));
     let mut chart = Chart::new("behind", " s", Scale::up_to(seconds(longest)), end, &legend);
 
@@ -103,7 +103,7 @@ pub(super) fn lags(lags: &[Lag], by: &str, series_name: impl Fn(&Lag) -> String)
         let name = series_name(lag);
         let series = legend.iter().find(|series| series.name == name);
         let colour = series.map_or(COLOURS[SERIES_MAX], |series| series.colour);
-        dots.insert((colour, chart.cell(lag.at, seconds(lag.lag))));
+        dots.insert((colour, chart.cell(lag.at, seconds(lag.age))));
     }
     for (colour, cell) in dots {
         chart.dot(cell, colour);
@@ -121,7 +121,7 @@ fn worst_series(lags: &[Lag], series_name: impl Fn(&Lag) -> String) -> Vec<Strin
     let mut worst: BTreeMap<String, Duration> = BTreeMap::new();
     for lag in lags {
         let longest = worst.entry(series_name(lag)).or_default();
-        *longest = lag.lag.max(*longest);
+        *longest = lag.age.max(*longest);
     }
 
     let mut names: Vec<String> = worst.keys().cloned().collect();

@@ -53,7 +53,7 @@ mod tests {
             });
         }
 
-        let pictures = draw(&history, &kafka::check(&history), &names);
+        let pictures = draw(&history, &kafka::check(&history, &std::sync::Arc::default()), &names);
         for (file, text) in [("log-k.svg", ">line 48  c12 at n1: send<"), ("lag-by-client.svg", ">c12<")] {
             let svg = &pictures.iter().find(|picture| picture.file == file).expect(file).svg;
             assert!(svg.contains(text), "{text} is not in {svg}");

@@ -1,4 +1,4 @@
-//! Command lines of released versions, of Maelstrom's tutorial and of Gossip Glomers.
+//! Command lines and exit statuses, also those of Maelstrom's tutorial and of Gossip Glomers.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -32,15 +32,9 @@ fn assert_parses(line: &str) {
 }
 
 #[test]
-fn command_lines_of_released_versions_are_accepted() {
-    include_str!("released_commands/406e9b6.txt").lines().for_each(assert_parses);
-    include_str!("released_commands/b64a6d1.txt").lines().for_each(assert_parses);
-}
-
-#[test]
 fn command_lines_of_maelstrom_are_accepted() {
     let store = folder("maelstrom-lines");
-    for line in include_str!("released_commands/maelstrom.txt").lines() {
+    for line in include_str!("maelstrom_lines.txt").lines() {
         assert_parses(line);
         let mut words = shlex::split(line).unwrap();
         // Test Messenger's own node instead of the line's.
@@ -159,7 +153,6 @@ fn errors_suggest_the_right_command_line() {
     }
 }
 
-/// As in released versions.
 #[test]
 fn with_a_fault_for_n0_the_nodes_are_n0_to_n4() {
     let folder = folder("fault-n0");
