@@ -160,3 +160,66 @@ impl Div<u32> for Duration {
         Self(self.0 / u64::from(divisor))
     }
 }
+
+/// Parses a time of up to a day, such as `200ms`, `1.5s` or `1m30s`. Rounds down to microseconds.
+///
+/// Options, faults, plans and suites all have this grammar.
+pub(crate) fn parse_time(text: &str) -> Option<Duration> {
+    humantime::parse_duration(text).ok().and_then(within_a_day)
+}
+
+/// Like [`parse_time`], but also accepts a number without a unit, which counts in `unit`.
+pub(crate) fn parse_time_or_number(text: &str, unit: Duration) -> Option<Duration> {
+    match text.trim_end().parse::<f64>() {
+        Ok(number) => {
+            std::time::Duration::try_from_secs_f64(number * unit.as_secs_f64()).ok().and_then(within_a_day)
+        }
+        Err(_) => parse_time(text),
+    }
+}
+
+fn within_a_day(time: std::time::Duration) -> Option<Duration> {
+    (time <= std::time::Duration::from_secs(86_400)).then(|| time.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_has_units_and_is_at_most_a_day() {
+        for (text, micros) in [
+            ("7us", 7),
+            ("0.3ms", 300),
+            ("1.5s", 1_500_000),
+            ("1.5 s", 1_500_000),
+            ("2m", 120_000_000),
+            ("1m30s", 90_000_000),
+            ("0.5h", 1_800_000_000),
+            ("86399.999999s", 86_399_999_999),
+            ("1d", 86_400_000_000),
+            ("1999ns", 1),
+        ] {
+            assert_eq!(parse_time(text), Some(Duration(micros)), "{text}");
+            assert_eq!(
+                parse_time_or_number(text, Duration::from_millis(1)),
+                Some(Duration(micros)),
+                "{text}"
+            );
+        }
+        for text in ["", "3", "s", "-3s", "3 parsecs", "86400.000001s", "1M"] {
+            assert_eq!(parse_time(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_number_counts_in_the_given_unit() {
+        let seconds = |text| parse_time_or_number(text, Duration::from_secs(1));
+        assert_eq!(seconds("0.5"), Some(Duration(500_000)));
+        assert_eq!(seconds("86400"), Some(Duration::from_secs(86_400)));
+        assert_eq!(parse_time_or_number("0.3", Duration::from_millis(1)), Some(Duration(300)));
+        for text in ["-1", "86401", "NaN", "inf"] {
+            assert_eq!(seconds(text), None, "{text}");
+        }
+    }
+}

@@ -9,7 +9,7 @@ use fastrand::Rng;
 use log::debug;
 
 use crate::telemetry::trace::Sent;
-use crate::time::{Duration, Instant};
+use crate::time::{Duration, Instant, parse_time};
 use crate::wire::out::OutBuffer;
 
 /// Replies that get no faults. So a client can always turn the faults off.
@@ -122,10 +122,7 @@ fn parse_rate(text: &str) -> Result<f64, &'static str> {
 
 /// Parses a delay. The error is what was expected.
 fn parse_delay(text: &str) -> Result<Duration, &'static str> {
-    match humantime::parse_duration(text).map(Duration::from) {
-        Ok(delay) if delay <= DELAY_MAX => Ok(delay),
-        _ => Err("a time of up to a minute, such as 5ms"),
-    }
+    parse_time(text).filter(|&delay| delay <= DELAY_MAX).ok_or("a time of up to a minute, such as 5ms")
 }
 
 /// Injects faults between a node and its output.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
-use super::fault::{Action, Crash, Cut, Fault, FaultError, Links, Loss, PlannedFault, Skew, parse_time};
+use super::fault::{Action, Crash, Cut, Fault, FaultError, Links, Loss, PlannedFault, Skew};
 use super::journal::Address;
 use super::partition::Shape;
 use super::settings::Settings;
-use crate::time::Duration;
+use crate::time::{Duration, parse_time};
 
 /// The [module](super::fault) has examples.
 impl FromStr for PlannedFault {

@@ -7,13 +7,15 @@ use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use thiserror::Error;
 
 use super::pattern::check_placeholders;
 use super::points::Points;
 use super::session::{Mismatch, Session, Step};
+use crate::time::{self, parse_time_or_number};
 use crate::workbench::checker::requirement::Requirements;
 use crate::workbench::report::Report;
 use crate::workbench::report::outcome::Outcome;
@@ -68,7 +70,7 @@ pub struct Task {
     /// Number of tests in virtual time, each with the next seed.
     pub(crate) seeds: Option<u64>,
     /// The time limit in seconds of all but two of these tests.
-    #[serde(rename = "short-time-limit")]
+    #[serde(default, rename = "short-time-limit", deserialize_with = "seconds")]
     pub(crate) short_time_limit: Option<f64>,
     pub(crate) points: Option<Points>,
     /// Whether the faults can miss a correct solution, such as a counter that uses only a service.
@@ -377,8 +379,9 @@ impl TryFrom<String> for Script {
                 },
                 "==" => steps.push(Step::Text(rest.to_owned())),
                 ".." => {
-                    let millis = rest.parse().map_err(|_| format!("expected milliseconds in {line}"))?;
-                    steps.push(Step::Silence(Duration::from_millis(millis)));
+                    let silence = parse_time_or_number(rest, time::Duration::from_millis(1))
+                        .ok_or_else(|| format!("expected milliseconds, or a time such as 1.5s, in {line}"))?;
+                    steps.push(Step::Silence(silence.into()));
                 }
                 "eof" => steps.push(Step::Eof),
                 "end" => steps.push(Step::End),
@@ -436,4 +439,14 @@ impl Conversation {
         mismatch.stderr = session.kill_and_read_stderr();
         Ok(Some(mismatch))
     }
+}
+
+/// Reads a number of seconds, or a time such as `"500ms"`.
+fn seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
+    let value = Value::deserialize(deserializer)?;
+    let parsed = value.as_str().and_then(|text| parse_time_or_number(text, time::Duration::from_secs(1)));
+    let seconds = parsed.map(time::Duration::as_secs_f64).or(value.as_f64());
+    seconds.map(Some).ok_or_else(|| {
+        D::Error::custom(format!(r#"expected a number of seconds, or a time such as "500ms"; found {value}"#))
+    })
 }

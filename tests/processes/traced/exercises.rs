@@ -218,7 +218,7 @@ fn write_short_suite(root: &Path, flags: &str, seconds: &str) {
 #[test]
 fn an_own_suite_can_have_short_tests() {
     let root = &numbered_folder();
-    for (seconds, status) in [("0", 254), ("0.5", 0)] {
+    for (seconds, status) in [("0", 254), ("'soon'", 254), ("'500ms'", 0), ("0.5", 0)] {
         write_short_suite(root, "-w echo --rate 50 --time-limit 3", seconds);
         run_in(root, "grade suite.toml --sim --seeds 2", status);
     }
