@@ -1,14 +1,16 @@
 //! Breaks prose into the rows of a terminal.
 
+use unicode_width::UnicodeWidthStr as _;
+
 /// Units that stay in the row of their number.
 const UNITS: [&str; 3] = ["s", "ms", "%"];
 
 /// A command follows each of these labels, and ends its text.
 const BEFORE_COMMAND: [&str; 3] = ["repeat with: ", "run it with: ", "run them all with: "];
 
-/// Returns the columns that a text takes at most. Each character beyond the alphabets and punctuation counts as wide.
+/// Returns the columns that a text takes.
 pub(in crate::cli) fn width(text: &str) -> usize {
-    text.chars().map(|c| if matches!(c, ..'\u{1100}' | '\u{2000}'..'\u{2300}') { 1 } else { 2 }).sum()
+    text.width()
 }
 
 /// Breaks a text between words. A word or a command that is wider than `columns` has its own line.
@@ -78,6 +80,7 @@ mod tests {
         assert_eq!(wrap("one two three four", 9), ["one two", "three", "four"]);
         assert_eq!(wrap("", 9), [""]);
         assert_eq!(wrap("値値値 値値値", 9), ["値値値", "値値値"]);
+        assert_eq!(wrap("Việt Nam e\u{301}", 10), ["Việt Nam e\u{301}"]);
     }
 
     #[test]

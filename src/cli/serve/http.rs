@@ -56,7 +56,7 @@ impl Response {
 
     fn write(mut self, mut stream: &TcpStream) -> io::Result<()> {
         let mut head = format!("HTTP/1.1 {}\r\nContent-Length: {}\r\n", self.status, self.length);
-        self.headers.extend(date(SystemTime::now()).map(|date| ("Date", date)));
+        self.headers.push(("Date", httpdate::fmt_http_date(SystemTime::now())));
         for (name, value) in &self.headers {
             let _ = write!(head, "{name}: {value}\r\n");
         }
@@ -65,19 +65,6 @@ impl Response {
         stream.write_all(head.as_bytes())?;
         io::copy(&mut self.body, &mut stream).map(drop)
     }
-}
-
-/// Formats a time as `Sun, 06 Nov 1994 08:49:37 GMT`. Returns `None` before 1970.
-fn date(time: SystemTime) -> Option<String> {
-    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-
-    let days = time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() / 86_400;
-    let text = humantime::format_rfc3339_seconds(time).to_string();
-    let weekday = DAYS[usize::try_from(days % 7).ok()?];
-    let month = MONTHS[text[5..7].parse::<usize>().ok()? - 1];
-    Some(format!("{weekday}, {} {month} {} {} GMT", &text[8..10], &text[..4], &text[11..19]))
 }
 
 /// Handles the request of a connection. `get` returns the response for a URL's path and query.
@@ -188,12 +175,6 @@ mod tests {
         let response =
             respond(head.as_bytes(), &Hosts::Any, |_| Response::new("200 OK", TEXT, String::new()))?;
         Some(&response.status[..3])
-    }
-
-    #[test]
-    fn a_date_has_the_form_of_http() {
-        let time = SystemTime::UNIX_EPOCH + Duration::from_secs(784_111_777);
-        assert_eq!(date(time).unwrap(), "Sun, 06 Nov 1994 08:49:37 GMT");
     }
 
     #[test]

@@ -13,12 +13,14 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use percent_encoding::percent_decode_str;
 
 use self::hosts::Hosts;
 use self::http::{HTML, Response, TEXT};
 use crate::args::whole_number;
 use crate::cli::store::StoreArgs;
 use crate::workbench::text::format::Escaped;
+use crate::workbench::text::url::url_path;
 
 #[derive(Args)]
 #[command(args_override_self = true)]
@@ -84,31 +86,9 @@ fn get(store: &Path, url: &str) -> io::Result<Response> {
 /// Returns the regular file or folder that a URL path names, if it is in the store.
 fn find(store: &Path, path: &str) -> Option<PathBuf> {
     let store = store.canonicalize().ok()?;
-    let path = percent_decode(path.trim_start_matches('/'))?;
+    let path: Vec<u8> = percent_decode_str(path.trim_start_matches('/')).collect();
     let found = store.join(OsStr::from_bytes(&path)).canonicalize().ok()?;
     (found.starts_with(&store) && (found.is_file() || found.is_dir())).then_some(found)
-}
-
-fn percent_decode(text: &str) -> Option<Vec<u8>> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        bytes.push(u8::from_str_radix(part.get(..2)?, 16).ok()?);
-        bytes.extend_from_slice(&part.as_bytes()[2..]);
-    }
-    Some(bytes)
-}
-
-fn percent_encode(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for &byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
-            text.push(byte.into());
-        } else {
-            let _ = write!(text, "%{byte:02X}");
-        }
-    }
-    text
 }
 
 fn content_type(file: &Path) -> &'static str {
@@ -128,7 +108,7 @@ fn list(folder: &Path) -> io::Result<String> {
 
     let mut page = "<!DOCTYPE html>\n<ul>\n".to_owned();
     for name in names {
-        let link = percent_encode(name.as_bytes());
+        let link = url_path(name.as_ref());
         let _ = writeln!(page, "<li><a href=\"./{link}\">{}</a></li>", Escaped(&name.to_string_lossy()));
     }
     Ok(page + "</ul>\n")

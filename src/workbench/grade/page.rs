@@ -1,6 +1,5 @@
 //! A table of grades as a page with links to the reports.
 
-use std::fmt::Write as _;
 use std::path::Path;
 
 use maud::{DOCTYPE, Markup, html};
@@ -9,6 +8,7 @@ use super::Mismatch;
 use super::table::{Graded, Row, Table};
 use crate::workbench::report::html::{head, output_lines};
 use crate::workbench::text::format::{counted, printable};
+use crate::workbench::text::url::url_path;
 use crate::workbench::verdict::gap::NOT_VERIFIED;
 
 const STYLE: &str = "
@@ -137,13 +137,5 @@ fn reason_lines(graded: &Graded<'_>, reason: &str) -> Markup {
 /// Returns the address of a report, relative to the store. The name of a submission can have any bytes.
 fn report_link(graded: &Graded<'_>, store: &Path) -> Option<String> {
     let path = graded.report.as_ref()?.strip_prefix(store).ok()?;
-    let mut link = String::new();
-    for &byte in path.as_os_str().as_encoded_bytes() {
-        if byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
-            link.push(char::from(byte));
-        } else {
-            let _ = write!(link, "%{byte:02X}");
-        }
-    }
-    Some(link)
+    Some(url_path(path))
 }

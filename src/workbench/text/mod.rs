@@ -16,3 +16,4 @@ pub(crate) mod stack_trace;
 mod starter;
 pub(crate) mod svg;
 pub(crate) mod text_file;
+pub(crate) mod url;
