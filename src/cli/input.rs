@@ -41,7 +41,7 @@ fn read_limited(file: impl Read, mebibytes_max: usize) -> io::Result<String> {
         return Err(invalid(format!("the file is too large: expected at most {mebibytes_max} MiB")));
     }
 
-    String::from_utf8(bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+    Ok(text_file::checked(&bytes, 1)?.to_owned())
 }
 
 #[cfg(test)]

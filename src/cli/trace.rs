@@ -12,7 +12,7 @@ use crate::cli::job::options::LogArgs;
 use crate::reactor;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::lines::{Event, read_lines};
-use crate::workbench::text::text_file;
+use crate::workbench::text::text_file::{self, EncodingError};
 use crate::workbench::trace::recording::{RecordError, Recording};
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::trace::transfer::{Filter, Log, start};
@@ -90,6 +90,9 @@ fn read(recording: &mut Recording, path: &Path) -> io::Result<()> {
             Event::TooLong { number, length } => {
                 warn!("{path}: line {number}: skipped: {length} bytes exceed the maximum of {MAX_LINE}");
             }
+            Event::Line { number, line } if has_wrong_byte(line.bytes()) => {
+                return Err(EncodingError { line: number }.into());
+            }
             Event::Line { number, line } => match recording.add(line) {
                 Ok(()) => records += 1,
                 // Only the first line of a journal has the version, so the other lines must not be read.
@@ -110,4 +113,9 @@ fn read(recording: &mut Recording, path: &Path) -> io::Result<()> {
         }
         Ok(())
     })
+}
+
+/// Whether a line is not UTF-8. Its last character can be incomplete, because a kill can cut a line anywhere.
+fn has_wrong_byte(line: &[u8]) -> bool {
+    str::from_utf8(line).is_err_and(|error| error.error_len().is_some())
 }

@@ -15,6 +15,7 @@ use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::flag::Flag;
 use crate::workbench::text::format::list;
+use crate::workbench::text::text_file::EncodingError;
 use crate::workbench::verdict::gap::Gap;
 
 /// Maximum files that a note names.
@@ -98,7 +99,11 @@ pub(super) fn is_plan(file: &Path) -> bool {
     if !is_json(file) || !file.is_file() {
         return false;
     }
-    let text = read_text(file, PLAN_MEBIBYTES_MAX).unwrap_or_default();
+    let text = match read_text(file, PLAN_MEBIBYTES_MAX) {
+        Ok(text) => text,
+        // A wrong byte must not hide a saved failure.
+        Err(error) => return error.downcast::<EncodingError>().is_ok(),
+    };
     // The output of `--json` can have several values.
     let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(&text));
     match first {

@@ -8,7 +8,7 @@ use crate::json::text::MAX_DEPTH;
 use crate::workbench::history::data::Data;
 
 /// Returns the members of an operation, which must be a map.
-pub(super) fn members(line: u64, text: &[u8]) -> Result<Members, ReadError> {
+pub(super) fn members(line: u64, text: &str) -> Result<Members, ReadError> {
     let name = |key| match key {
         Data::Text(name) => name,
         other => other.to_string().into(),
@@ -20,11 +20,7 @@ pub(super) fn members(line: u64, text: &[u8]) -> Result<Members, ReadError> {
 }
 
 /// Returns all values in a text.
-fn forms(line: u64, text: &[u8]) -> Result<Vec<Data>, ReadError> {
-    let text = std::str::from_utf8(text).map_err(|error| {
-        let found = format!("other bytes, {} bytes after its beginning", error.valid_up_to());
-        ReadError::malformed(line, "an operation in UTF-8", found)
-    })?;
+fn forms(line: u64, text: &str) -> Result<Vec<Data>, ReadError> {
     let mut reader = Reader { rest: text };
     reader.forms().map_err(|error| error.at(line, text, reader.rest))
 }
@@ -341,7 +337,7 @@ mod tests {
 
     /// Returns the values of a text as a JSON array, or the error.
     fn read(edn: &str) -> String {
-        match forms(1, edn.as_bytes()) {
+        match forms(1, edn) {
             Ok(forms) => Data::List(forms).to_string(),
             Err(error) => error.to_string(),
         }

@@ -5,6 +5,8 @@ use std::io;
 
 use thiserror::Error;
 
+use crate::workbench::text::text_file::EncodingError;
+
 /// An error in a history file.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -32,6 +34,12 @@ pub enum ReadError {
         /// The limit in bytes.
         limit: usize,
     },
+}
+
+impl From<EncodingError> for ReadError {
+    fn from(error: EncodingError) -> Self {
+        Self::Io(error.into())
+    }
 }
 
 /// An error in an event, without its line.

@@ -3,8 +3,6 @@
 //! These files also have other text: messages of the log, and errors of several lines. Such text is skipped only after the
 //! start of a message or an error, and only if it does not look like an operation.
 
-use std::borrow::Cow;
-
 use super::edn;
 use super::error::ReadError;
 use super::event::Members;
@@ -24,7 +22,7 @@ const FINAL_PHASE: &str = "Waiting for recovery...";
 pub(super) enum Line<'a> {
     Event(Members),
     /// An operation in EDN or JSON.
-    Map(&'a [u8]),
+    Map(&'a str),
     Other,
 }
 
@@ -49,24 +47,17 @@ impl Log {
         Self { has_only_numbers, ..Self::default() }
     }
 
-    pub(super) fn read<'a>(&mut self, line: u64, bytes: &'a [u8]) -> Result<Line<'a>, ReadError> {
-        if bytes.trim_ascii_start().starts_with(b";") {
+    pub(super) fn read<'a>(&mut self, line: u64, text: &'a str) -> Result<Line<'a>, ReadError> {
+        if text.trim_ascii_start().starts_with(';') {
             return Ok(Line::Other);
         }
 
-        // Only values must be UTF-8. Messages have the encoding of the machine that ran the test.
-        let text = String::from_utf8_lossy(bytes);
-        let Some(start) = operation_start(&text) else {
-            return self.read_without_columns(line, &text, bytes);
+        let Some(start) = operation_start(text) else {
+            return self.read_without_columns(line, text);
         };
 
         let (prefix, operation) = text.split_at(start);
         let (mut members, error) = columns(line, operation)?;
-        let without_error = &operation[..operation.len() - error.len()];
-        if matches!(text, Cow::Owned(_)) && without_error.contains(char::REPLACEMENT_CHARACTER) {
-            return Err(ReadError::malformed(line, "an operation in UTF-8", "other bytes"));
-        }
-
         check_rest(line, &members, error, self.has_only_numbers)?;
         let error = error.trim();
         self.is_in_text = !error.is_empty() || !prefix.trim().is_empty();
@@ -80,17 +71,12 @@ impl Log {
         Ok(Line::Event(members))
     }
 
-    fn read_without_columns<'a>(
-        &mut self,
-        line: u64,
-        text: &str,
-        bytes: &'a [u8],
-    ) -> Result<Line<'a>, ReadError> {
+    fn read_without_columns<'a>(&mut self, line: u64, text: &'a str) -> Result<Line<'a>, ReadError> {
         if let Some((before, map)) = text.split_once('{')
             && is_event_map(map)
         {
             if matches!(before, "" | "[" | "(" | "," | "#jepsen.history.Op") {
-                return Ok(Line::Map(&bytes[before.len()..]));
+                return Ok(Line::Map(&text[before.len()..]));
             }
             self.quoting_line.get_or_insert(line);
         }

@@ -3,6 +3,7 @@
 use std::io::BufRead;
 
 use super::error::ReadError;
+use crate::workbench::text::text_file::checked;
 
 /// Reads the operations of a file: lines of a log, or maps in braces, also within arrays. JSON and EDN have the same brackets
 /// and strings. EDN also has comments, characters such as `\{`, tags, and `#_`, which discards a value.
@@ -19,9 +20,9 @@ pub(super) struct Records<R> {
 /// A part of a file that can have an operation.
 #[derive(Clone, Copy)]
 pub(super) enum Record<'a> {
-    Map(&'a [u8]),
+    Map(&'a str),
     /// A line without its end.
-    Line(&'a [u8]),
+    Line(&'a str),
 }
 
 /// The layout of a file, which its first record shows.
@@ -54,8 +55,7 @@ impl<R: BufRead> Records<R> {
             return Ok(None);
         }
         let line = self.line;
-        self.take_line()?;
-        Ok(Some((line, Record::Line(&self.text))))
+        Ok(Some((line, Record::Line(self.take_line()?))))
     }
 
     fn next_among_maps(&mut self) -> Result<Option<(u64, Record<'_>)>, ReadError> {
@@ -87,8 +87,7 @@ impl<R: BufRead> Records<R> {
                 }
                 b'{' => {
                     self.layout = Layout::Maps;
-                    self.take_value()?;
-                    return Ok(Some((line, Record::Map(&self.text))));
+                    return Ok(Some((line, Record::Map(self.take_value()?))));
                 }
                 b'[' | b'(' if self.open.len() < BRACKETS_MAX => {
                     self.open.push(if byte == b'[' { b']' } else { b')' });
@@ -105,8 +104,7 @@ impl<R: BufRead> Records<R> {
                     if self.layout == Layout::Unknown {
                         self.layout = Layout::Lines;
                     }
-                    self.take_line()?;
-                    return Ok(Some((line, Record::Line(&self.text))));
+                    return Ok(Some((line, Record::Line(self.take_line()?))));
                 }
             }
             self.file.consume(1);
@@ -126,18 +124,24 @@ impl<R: BufRead> Records<R> {
     }
 
     fn skip_word(&mut self) -> Result<(), ReadError> {
-        while self.peek()?.is_some_and(is_in_word) {
+        self.text.clear();
+        while let Some(byte) = self.peek()?.filter(|&byte| is_in_word(byte)) {
+            if self.text.len() == self.bytes_max {
+                return Err(ReadError::TooLarge { line: self.line, what: "a word", limit: self.bytes_max });
+            }
+            self.text.push(byte);
             self.file.consume(1);
         }
+        checked(&self.text, self.line)?;
         Ok(())
     }
 
     fn skip_value(&mut self, first: u8) -> Result<(), ReadError> {
-        if b"{[(\"".contains(&first) { self.take_value() } else { self.skip_word() }
+        if b"{[(\"".contains(&first) { self.take_value().map(drop) } else { self.skip_word() }
     }
 
     /// Takes the rest of a line, which ends with LF, CR or both.
-    fn take_line(&mut self) -> Result<(), ReadError> {
+    fn take_line(&mut self) -> Result<&str, ReadError> {
         self.text.clear();
         loop {
             let buffer = self.file.fill_buf()?;
@@ -157,12 +161,13 @@ impl<R: BufRead> Records<R> {
                 self.file.consume(1);
             }
         }
+        let text = checked(&self.text, self.line)?;
         self.line += 1;
-        Ok(())
+        Ok(text)
     }
 
     /// Takes a string, or a value in brackets up to its closing bracket.
-    fn take_value(&mut self) -> Result<(), ReadError> {
+    fn take_value(&mut self) -> Result<&str, ReadError> {
         self.text.clear();
         let first_line = self.line;
         let mut scanner = Scanner { depth: 0, within: Within::Value };
@@ -187,7 +192,7 @@ impl<R: BufRead> Records<R> {
             self.text.extend_from_slice(&buffer[..length]);
             self.file.consume(length);
             if last.is_some() {
-                return Ok(());
+                return Ok(checked(&self.text, first_line)?);
             }
         }
     }
@@ -243,7 +248,7 @@ mod tests {
         while let Some((line, Record::Map(text) | Record::Line(text))) =
             records.next().map_err(|error| error.to_string())?
         {
-            texts.push(format!("{line} {}", String::from_utf8_lossy(text)));
+            texts.push(format!("{line} {text}"));
         }
         Ok(texts)
     }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{folder, messenger, run_text};
+use crate::support::{folder, messenger, numbered_folder, run_text};
 
 /// Runs messenger in a folder. Returns the exit status, and stdout followed by stderr.
 fn run_in(folder: &Path, words: &str, input: &str) -> (Option<i32>, String) {
@@ -124,6 +124,58 @@ fn a_nodes_file_can_have_any_line_ends() {
         assert_eq!(status, Some(0), "{output}");
         assert!(output.contains("  n1 is a\n  n2 is b\n  n3 is c\n"), "{output}");
     }
+}
+
+#[test]
+fn a_byte_that_is_not_text_is_refused_with_its_file_and_line() {
+    let event = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
+    // The wrong character replaces the `?`.
+    for (words, name, text) in [
+        ("test -w echo", "messenger.toml", "sim = true\n# caf?\n"),
+        ("test --plan a.json", "a.json", "{\"workload\":\n\"ech?\"}"),
+        ("test -w echo --nodes-file nodes", "nodes", "a\ncaf?\n"),
+        ("grade suite.toml", "suite.toml", "about = ''\n# caf?\n"),
+        ("merge a.json", "a.json", "{\n\"caf?\":1}"),
+        ("check -w lin-kv a.jsonl", "a.jsonl", &format!("{event}\n{{\"error\":\"caf?\"}}")),
+        ("check -w lin-kv a.edn", "a.edn", "{:process 0 :type :invoke :f :read\n:error \"caf?\"}"),
+        ("check -w lin-kv a.edn", "a.edn", "[\n; caf?\n]"),
+        ("check -w lin-kv a.edn", "a.edn", "[\n#_caf? ]"),
+        ("check -w lin-kv a.log", "a.log", "0\t:invoke\t:read\tnil\n0\t:fail\t:read\tnil\tcaf?\n"),
+        ("trace a.jsonl", "a.jsonl", "\n{\"node\":\"caf?\"}\n"),
+    ] {
+        let utf16 = |text: &str| -> Vec<u8> {
+            let units = text.encode_utf16().map(|unit| if unit == u16::from(b'?') { 0xD800 } else { unit });
+            units.flat_map(u16::to_le_bytes).collect()
+        };
+        let latin_1 = text.bytes().map(|byte| if byte == b'?' { 0xE9 } else { byte }).collect();
+        for (file, line) in [(latin_1, 2), (utf16(&format!("\u{feff}{text}")), 2), (utf16(text), 1)] {
+            let folder = numbered_folder();
+            fs::write(folder.join(name), file).unwrap();
+            let (status, output) = run_in(&folder, words, "");
+            assert_eq!(status, Some(254), "{words}: {output}");
+            assert!(output.contains(&format!("{name}: line {line}: expected UTF-8")), "{words}: {output}");
+        }
+    }
+}
+
+#[test]
+fn a_plan_with_a_wrong_byte_is_not_skipped() {
+    let folder = numbered_folder();
+    fs::write(folder.join("plan.json"), r#"{"workload":"echo","time_limit":"1s"}"#).unwrap();
+    fs::write(folder.join("a.json"), b"{\"workload\":\"ech\xe9\"}").unwrap();
+    let (status, output) = run_in(&folder, "test --sim --plan .", "");
+    assert!(status != Some(0) && output.contains("a.json: line 1: expected UTF-8"), "{output}");
+}
+
+#[test]
+fn a_trace_can_have_a_line_that_is_cut_within_a_character() {
+    let folder = numbered_folder();
+    let record =
+        br#"{"ts_us":1,"node":"n1","dir":"SENT","message":{"src":"n1","dest":"n2","body":{"type":"ping"}}}"#;
+    fs::write(folder.join("n1"), [&b"{\"node\":\"caf\xc3\n"[..], record].concat()).unwrap();
+    let (status, output) = run_in(&folder, "trace n1", "");
+    assert_eq!(status, Some(0), "{output}");
+    assert!(output.contains("n1: line 1: not JSON") && output.contains("ping"), "{output}");
 }
 
 #[test]

@@ -103,8 +103,7 @@ fn the_encoding_does_not_change_the_test() {
     let clean = "# Zoë\nsim = true\nworkload = \"broadcast\"\nseed = 1\nnemesis = [\"partition\", \"loss\"]\nstore = \"résumés\"\n";
     let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
     let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let latin_1 = clean.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
-    let plans = [clean.into(), windows.into_bytes(), utf16, latin_1].map(|text: Vec<u8>| {
+    let plans = [clean.into(), windows.into_bytes(), utf16].map(|text: Vec<u8>| {
         let folder = project(text);
         assert_eq!(used_keys(&folder, "test"), "sim, workload, seed, nemesis, store");
         assert!(run_in(&folder, "logs --type fault", 0).contains("partition"));

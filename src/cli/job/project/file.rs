@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::string::FromUtf8Error;
 use std::{io, slice};
 
 use toml::de::{DeTable, DeValue};
@@ -63,9 +62,8 @@ pub(super) fn find<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
 /// Returns the entries in the order of their lines. A key that is not in `known` is an error.
 pub(super) fn read(file: &Path, known: &[&str]) -> io::Result<Vec<Entry>> {
     let error_in = |line, problem: &dyn Display| error_in(file, line, problem);
-    let text = read_text(file, MEBIBYTES_MAX)
-        .or_else(|error| error.downcast().map(from_latin_1))
-        .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
+    let text =
+        read_text(file, MEBIBYTES_MAX).map_err(|error| invalid(format!("{}: {error}", file.display())))?;
     let table = DeTable::parse(&text).map_err(|error| {
         error_in(line_at(&text, error.span().map_or(0, |span| span.start)), &error.message())
     })?;
@@ -96,11 +94,6 @@ pub(super) fn read(file: &Path, known: &[&str]) -> io::Result<Vec<Entry>> {
         entries.push(Entry { key, value, line, file: file.to_owned() });
     }
     Ok(entries)
-}
-
-/// Reads a file that is not UTF-8. Older editors of Windows save accented letters as in Latin-1.
-fn from_latin_1(error: FromUtf8Error) -> String {
-    error.into_bytes().into_iter().map(char::from).collect()
 }
 
 fn error_in(file: &Path, line: usize, problem: impl Display) -> io::Error {
