@@ -1,4 +1,4 @@
-//! The order in which a node drops the values of its user, as `docs/upgrades.md` states it.
+//! The order in which a node drops the values of its user, as the documentation of `Node` states it.
 
 use std::cell::RefCell;
 use std::future::pending;
