@@ -53,8 +53,8 @@ pub(crate) fn decoded<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead
     }
 
     let (head, text) = with_head(to_utf8(file)?)?;
-    // UTF-16 without a mark can be valid as UTF-8, but no format begins with a zero byte.
-    if head.contains(&0) {
+    // UTF-16 without a mark can be valid as UTF-8, but no format has a zero byte beside its first character.
+    if matches!(head[..], [0, 1..=255, ..] | [1..=255, 0, ..]) {
         return Err(EncodingError { line: 1 }.into());
     }
     Ok(text)
