@@ -1,23 +1,40 @@
 //! Files of released versions stay readable.
 //!
-//! `tests/data/formats/VERSION` has files that this version wrote: data folders of nodes, with the responses of restarted
-//! nodes, reports of tests, and traces. `tests/library/upgrades.rs` starts its clusters.
+//! `tests/data/formats/README.md` describes the files. `tests/library/upgrades.rs` starts their clusters.
 
-use std::fs::{self, File};
-use std::io;
+mod data_folders;
+mod histories;
+mod plans;
+mod projects;
+mod reports;
+mod summaries;
+
+use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use flate2::read::GzDecoder;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::support::{Node, folder, messenger, repository, run};
+use crate::support::{folder, messenger, numbered_folder, repository, run, run_text};
 
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    paths.sort();
+    paths
+}
+
+/// Returns this file or folder of each version that has it.
+fn of_each_version(path: &str) -> Vec<PathBuf> {
+    let versions = entries(&repository().join("tests/data/formats"));
+    let found: Vec<_> =
+        versions.iter().map(|version| version.join(path)).filter(|path| path.exists()).collect();
+    assert!(!found.is_empty(), "no version has {path}");
+    found
+}
+
+/// Returns the entries of this folder in all versions.
 fn samples(kind: &str) -> Vec<PathBuf> {
-    let versions = fs::read_dir(repository().join("tests/data/formats")).unwrap();
-    let folders = versions.map(|version| fs::read_dir(version.unwrap().path().join(kind)).unwrap());
-    let samples: Vec<_> = folders.flatten().map(|sample| sample.unwrap().path()).collect();
-    assert!(!samples.is_empty());
-    samples
+    of_each_version(kind).iter().flat_map(|folder| entries(folder)).collect()
 }
 
 fn name(sample: &Path) -> &str {
@@ -28,102 +45,42 @@ fn read_json(path: &Path) -> Value {
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
-#[test]
-fn data_folders_of_earlier_versions_open_twice() {
-    for sample in samples("data") {
-        let folder = folder(name(&sample));
-        let mut packed = GzDecoder::new(File::open(sample.join("log.redb.gz")).unwrap());
-        io::copy(&mut packed, &mut File::create(folder.join("log.redb")).unwrap()).unwrap();
+fn json_lines(text: &str) -> Vec<Value> {
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
 
-        // The first start may convert the log.
-        for _ in 0..2 {
-            check_reads(&sample, &folder);
+/// Returns a new folder with the contents of an archive.
+fn unpack(archive: &Path) -> PathBuf {
+    let folder = numbered_folder();
+    assert!(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(&folder).status().unwrap().success());
+    // A test that fails shows which version it has read.
+    println!("{} is in {}", archive.display(), folder.display());
+    folder
+}
+
+/// Runs `messenger` in a folder, and checks its exit status. Returns stdout.
+#[track_caller]
+fn stdout_in(folder: &Path, args: &[&str], status: i32) -> String {
+    let mut command = messenger(args);
+    command.current_dir(folder);
+    let (found, stdout, stderr) = run_text(command, b"");
+    assert_eq!(found, Some(status), "{args:?}: {stdout}{stderr}");
+    stdout
+}
+
+/// Checks that the plan of a repetition has each field of the plan that it has repeated, in any format.
+#[track_caller]
+fn assert_same_plan(old: &Path, new: &Path) {
+    let (fields, new) = (read_json(old), read_json(new));
+    for (name, value) in fields.as_object().unwrap().iter().filter(|(name, _)| *name != "version") {
+        if name == "rate"
+            && let (Some(found), Some(stored)) = (new[name].as_f64(), value.as_f64())
+        {
+            // Without its feature `float_roundtrip`, `serde_json` can change the last digit.
+            assert!((found / stored - 1.0).abs() < 1e-15, "rate of {}: {found}", old.display());
+        } else {
+            assert_eq!(&new[name], value, "{name} of {}", old.display());
         }
-    }
-}
-
-/// Starts the node of a sample, compares its responses with those of the sample, and ends it.
-fn check_reads(sample: &Path, folder: &Path) {
-    let expected = read_json(&sample.join("reads.json"));
-    let mut node = Node::spawn(&mut messenger(&["node", name(sample), "--data", folder.to_str().unwrap()]));
-    let mut msg_id = 0;
-    let mut request = |mut body: Value| {
-        msg_id += 1;
-        body["msg_id"] = msg_id.into();
-        node.send(&json!({"src": "c1", "dest": "n0", "body": body}).to_string());
-        loop {
-            let mut message: Value = serde_json::from_str(&node.line()).unwrap();
-            if message["dest"] == "c1" {
-                let body = message["body"].as_object_mut().unwrap();
-                body.retain(|name, _| !["msg_id", "in_reply_to"].contains(&name.as_str()));
-                break message["body"].take();
-            }
-        }
-    };
-    request(json!({"type": "init", "node_id": "n0", "node_ids": expected["node_ids"]}));
-    for read in expected["reads"].as_array().unwrap() {
-        // A Raft node refuses requests until it is elected.
-        let response = loop {
-            let response = request(read["request"].clone());
-            if response["code"] != 11 {
-                break response;
-            }
-        };
-        assert_eq!(response, read["response"], "{}: {}", sample.display(), read["request"]);
-    }
-    let stderr = node.end();
-    assert!(!stderr.contains("data folder"), "{}: {stderr}", sample.display());
-}
-
-#[test]
-fn plans_of_earlier_versions_run_again() {
-    for sample in samples("tests") {
-        let (plan, store) = (sample.join("plan.json"), folder(&format!("plan-{}", name(&sample))));
-        let args = ["test", "--sim", "--plan", plan.to_str().unwrap(), "--store", store.to_str().unwrap()];
-        let output = run(messenger(&args), b"");
-        assert_eq!(output.status.code(), Some(0), "{}: {output:?}", plan.display());
-        let (old, new) = (read_json(&plan), read_json(&store.join("latest/plan.json")));
-        for (name, value) in old.as_object().unwrap() {
-            assert_eq!(&new[name], value, "{name} of {}", plan.display());
-        }
-    }
-}
-
-#[test]
-fn histories_of_earlier_versions_are_checked() {
-    for sample in samples("tests") {
-        let history = sample.join("history.jsonl");
-        let models = read_json(&sample.join("plan.json"))["consistency_models"].take();
-        let mut check = messenger(&["check", "-w", name(&sample), history.to_str().unwrap()]);
-        check.args(["--consistency-models", models.as_str().unwrap()]);
-        let output = run(check, b"");
-        assert_eq!(output.status.code(), Some(0), "{}: {output:?}", history.display());
-    }
-}
-
-/// Each message has one line for its sending and one for each time it was received.
-#[test]
-fn journals_and_traces_of_earlier_versions_are_listed() {
-    let listed = |files: &[PathBuf]| {
-        let files = files.iter().map(|file| file.to_str().unwrap());
-        let output = run(messenger(&["trace"].into_iter().chain(files).collect::<Vec<_>>()), b"");
-        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap().lines().count()
-    };
-    let lines =
-        |file: &PathBuf| fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect::<Vec<_>>();
-    for sample in samples("traces") {
-        assert_eq!(listed(std::slice::from_ref(&sample)), lines(&sample).len(), "{}", sample.display());
-    }
-    for journal in
-        samples("tests").iter().map(|sample| sample.join("journal.jsonl")).filter(|file| file.exists())
-    {
-        let ends = |line: &String| {
-            let entry: Value = serde_json::from_str(line).unwrap();
-            1 + entry["received_us"].as_array().unwrap().len()
-        };
-        let expected: usize = lines(&journal).iter().map(ends).sum();
-        assert_eq!(listed(std::slice::from_ref(&journal)), expected, "{}", journal.display());
     }
 }
 
