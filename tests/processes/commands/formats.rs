@@ -73,14 +73,7 @@ fn stdout_in(folder: &Path, args: &[&str], status: i32) -> String {
 fn assert_same_plan(old: &Path, new: &Path) {
     let (fields, new) = (read_json(old), read_json(new));
     for (name, value) in fields.as_object().unwrap().iter().filter(|(name, _)| *name != "version") {
-        if name == "rate"
-            && let (Some(found), Some(stored)) = (new[name].as_f64(), value.as_f64())
-        {
-            // Without its feature `float_roundtrip`, `serde_json` can change the last digit.
-            assert!((found / stored - 1.0).abs() < 1e-15, "rate of {}: {found}", old.display());
-        } else {
-            assert_eq!(&new[name], value, "{name} of {}", old.display());
-        }
+        assert_eq!(&new[name], value, "{name} of {}", old.display());
     }
 }
 
