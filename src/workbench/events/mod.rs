@@ -10,9 +10,9 @@ pub(crate) mod files;
 #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands read messages"))]
 pub(crate) mod log;
 pub(crate) mod moment;
+#[cfg(all(unix, feature = "cli"))]
 pub(crate) mod reconstruct;
 pub(crate) mod record;
-#[cfg(all(unix, feature = "cli"))]
 pub(crate) mod state;
 mod state_notes;
 pub(crate) mod states;

@@ -212,7 +212,7 @@ impl TestCluster {
         }
     }
 
-    /// Starts a node that need not be a [`Node`].
+    /// Starts a boxed [`Node`] that you have created.
     pub fn start_node(&mut self, name: &str, node: Box<dyn SimulatedNode>) {
         let number = self.member(name);
         assert!(

@@ -29,7 +29,6 @@ pub struct Judgement {
     /// The workload's name.
     pub workload: &'static str,
     pub(super) topics: Topics,
-    pub(super) settings: Settings,
     pub(super) names: Arc<Names>,
     pub(super) wrong_refusal: Option<Gap>,
     pub(super) has_unchecked_refusals: bool,
@@ -112,24 +111,10 @@ impl Judgement {
             notes: notes.into_iter().map(|note| topics.keep(note)).collect(),
             topics,
             workload: workload.name(),
-            settings: settings.clone(),
             names,
             has_unchecked_refusals: refusal.is_err(),
             wrong_refusal: refusal.unwrap_or_default(),
         }
-    }
-
-    /// Checks the history again if the explanations lack the names of its file.
-    pub(crate) fn renamed(self, history: &[Invocation], workload: &dyn Workload, names: &Names) -> Self {
-        if names.is_empty() || !self.names.is_empty() {
-            return self;
-        }
-        let names = Arc::new(names.clone());
-        let finding = workload.check_with_names(history, &self.settings, &names);
-        let wrong_refusal = self
-            .wrong_refusal
-            .and_then(|_| Gap::of_refusals(history, workload, &self.settings, &names).ok()?);
-        Self { finding, names, wrong_refusal, ..self }
     }
 
     /// The reasons for the verdict, the most important first.

@@ -606,7 +606,7 @@ impl Plan {
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
-        // These settings need a newer format of plans. So the plan has them only if they have changed the test.
+        // The plan has these settings only if they have changed the test.
         settings.search.requires_write &= world.depends_on_last_writes();
         settings.search.has_quick_set_up &= world.cluster.has_limited_latency();
         let origin = Origin {

@@ -77,16 +77,13 @@ fn a_test_waits_for_a_slow_restart() {
 }
 
 #[test]
-fn only_a_plan_with_one_of_the_settings_needs_their_version() {
+fn a_plan_has_only_the_settings_of_hosts_that_its_test_had() {
     let Some(folder) = with_node("versions") else { return };
-    for (fields, version) in
-        [("", 1), (r#","isolate":true"#, 2), (r#","init_timeout":"20s""#, 2), (r#","hosts":true"#, 3)]
-    {
+    for fields in ["", r#","isolate":true"#, r#","init_timeout":"20s""#, r#","hosts":true"#] {
         let plan = format!(r#"{{"workload":"echo","nodes":1,"time_limit":"1s"{fields}}}"#);
         fs::write(folder.join("plan.json"), plan).unwrap();
         run_in(&folder, "test --sim --plan plan.json --bin ./node.py -- sleep 0", 0);
         let written = latest_plan(&folder);
-        assert_eq!(written["version"], version);
         for key in ["isolate", "hosts"] {
             assert_eq!(written.get(key).is_some(), fields.contains(key));
         }

@@ -104,7 +104,6 @@ fn each_origin_gives_the_same_results_in_each_place() {
         let original = latest(&root);
         let plan = read(&root, &original);
         assert!(plan["origin"].to_string().contains(origin), "{name}: {plan}");
-        assert_eq!(plan["version"] == 5, origin != "null", "{name}");
 
         fs::copy(root.join(&original), root.join("copy.json")).unwrap();
         result(&root, &format!("test --plan copy.json {BIN} -- {bug}"));

@@ -50,7 +50,6 @@ fn each_command_finds_the_bug_after_an_edit_that_hides_it_from_one_seed() {
     run_in(&root, &format!("{SEARCH} --regressions saved {BIN} 100 0"), 1);
     let (file, plan) = saved_plan(&root);
     let [needed, failed, tried] = ["needed", "failed", "tried"].map(|name| &plan["seeds"][name]);
-    assert_eq!(plan["version"], 5);
     let suite = format!("about = 'a'\n[[task]]\nname = 'a'\nabout = 'a'\ntest = '--plan {}'", file.display());
     fs::write(root.join("suite.toml"), suite).unwrap();
 
@@ -73,11 +72,11 @@ fn each_command_finds_the_bug_after_an_edit_that_hides_it_from_one_seed() {
 
 #[test]
 #[ignore = "slow"]
-fn a_plan_that_always_fails_keeps_one_seed_and_its_format() {
+fn a_plan_that_always_fails_keeps_one_seed() {
     let Some(root) = with_node("always") else { return };
     run_in(&root, &format!("{SEARCH} --regressions saved {BIN} 256 0"), 1);
     let (_, plan) = saved_plan(&root);
-    assert!(plan["seeds"].is_null() && plan["version"] != 5, "{plan}");
+    assert!(plan["seeds"].is_null(), "{plan}");
 }
 
 #[test]
