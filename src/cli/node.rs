@@ -20,6 +20,7 @@ use crate::nodes::txn_list_append::TxnListAppend;
 use crate::nodes::txn_rw_register::TxnRwRegister;
 use crate::nodes::unique_ids::UniqueIds;
 use crate::reactor::{self, Options};
+use crate::store::MEMORY;
 
 #[derive(Clone, Copy, Default, ValueEnum)]
 pub(super) enum Workload {
@@ -69,7 +70,9 @@ pub(super) fn run(workload: Workload, over: Option<Service>, args: &NodeFlags) -
     reactor::log_to_stderr(args.common.log_level);
     log_usage_hint();
 
-    let options = args.options();
+    let mut options = args.options();
+    // Maelstrom gives no data folder.
+    options.data.get_or_insert_with(|| MEMORY.into());
     let mut config = args.config();
     if args.common.answer_within.is_none() && matches!(workload, Workload::LinKv | Workload::Raft) {
         config.answer_within = lin_kv::ANSWER_WITHIN;

@@ -10,7 +10,8 @@ use crate::time::Duration;
 /// Later versions can add fields, so end a literal with `..Config::default()`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// Seed of the random number generator, which also depends on the node's id. [`run`](crate::run) uses a random seed.
+    /// Seed of the random number generator, which also depends on the node's id. The default is
+    /// [`ANY_SEED`](Self::ANY_SEED).
     pub seed: u64,
     /// The smallest `msg_id` of a call. If `None`, the reactor chooses another number at each start, so a late reply to an
     /// earlier process of the node matches no call of this process.
@@ -41,6 +42,16 @@ pub struct Config {
     /// If `true`, messages are sent before the records of their turn are durable, so a crash can lose acknowledged writes.
     /// Only for tests that have to detect this bug.
     pub loses_acknowledged_writes: bool,
+    /// The settings that options on the command line have given. Only `args::NodeArgs` sets this.
+    pub overrides: Overrides,
+}
+
+/// The settings of a [`Config`] that replace those of the handler even if they equal the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Overrides {
+    pub(crate) max_pending: bool,
+    pub(crate) answer_within: bool,
+    pub(crate) trace_size: bool,
 }
 
 /// Builds a struct from the fields of `$top`, with those of `$base` in place of each one that has its default.
@@ -53,10 +64,30 @@ macro_rules! overlay {
 }
 
 impl Config {
+    /// The [`seed`](Self::seed) of a node that sets none. A process then draws a random seed at each start.
+    ///
+    /// A `TestCluster` and an event loop of your own use 0.
+    pub const ANY_SEED: u64 = 0x616e_795f_7365_6564;
+
+    pub(super) const fn seed_or(&self, other: u64) -> u64 {
+        if self.seed == Self::ANY_SEED { other } else { self.seed }
+    }
+
     /// Returns these settings, with those of `base` in place of each one that has its default.
     ///
-    /// The numbers of `--dedup` and `--breaker` have no default here, so they always apply.
-    pub(crate) fn over(self, base: Self) -> Self {
+    /// The [`overrides`](Self::overrides) always apply. So do the numbers of `--dedup` and `--breaker`, which have no default here.
+    pub(crate) fn over(self, mut base: Self) -> Self {
+        let overrides = self.overrides;
+        if overrides.max_pending {
+            base.max_pending = self.max_pending;
+        }
+        if overrides.answer_within {
+            base.answer_within = self.answer_within;
+        }
+        if overrides.trace_size {
+            base.trace_size = self.trace_size;
+        }
+
         let dedup = match (self.dedup, base.dedup) {
             (Some(top @ DedupConfig { entries, .. }), Some(base)) => {
                 Some(overlay!(top over base: DedupConfig { bytes, within } entries))
@@ -71,15 +102,15 @@ impl Config {
         };
         overlay!(self over base: Self {
             seed, first_call_id, max_pending, max_waiting, max_remote, answer_within, chaos, trace_size, loses_acknowledged_writes
-        } dedup, breaker)
+        } dedup, breaker, overrides)
     }
 }
 
 impl Default for Config {
-    /// Seed 0, 1,000,000 calls, 10,000 tasks, 1,000 commands, 4.5 s, 100 messages. No breaker, cache or faults.
+    /// Any seed, 1,000,000 calls, 10,000 tasks, 1,000 commands, 4.5 s, 100 messages. No breaker, cache or faults.
     fn default() -> Self {
         Self {
-            seed: 0,
+            seed: Self::ANY_SEED,
             first_call_id: None,
             max_pending: 1_000_000,
             max_waiting: 10_000,
@@ -90,6 +121,7 @@ impl Default for Config {
             chaos: None,
             trace_size: 100,
             loses_acknowledged_writes: false,
+            overrides: Overrides::default(),
         }
     }
 }

@@ -66,9 +66,10 @@ pub(super) struct Peer {
 
 impl Core {
     pub(super) fn new(config: Config) -> Self {
+        let seed = config.seed_or(0);
         Self {
             now: Instant::START,
-            rng: Rng::with_seed(config.seed),
+            rng: Rng::with_seed(seed),
             cluster: None,
             writer: MessageWriter::new(&config),
             log: TurnLog::default(),
@@ -80,12 +81,11 @@ impl Core {
             wheel: Wheel::new(),
             holds_timers: false,
             overdue: Overdue::default(),
-            workers: Workers::new(config.seed),
+            workers: Workers::new(seed),
             is_shut_down: false,
             has_run_handler: false,
             rounds: Rounds::new(),
             bad_record: None,
-
             retries: Spare::new(),
             config,
         }
@@ -98,8 +98,8 @@ impl Core {
 
     /// Whether the output and the new timers of a turn wait for a commit.
     #[inline(always)]
-    pub(super) const fn waits_for_log(&self) -> bool {
-        self.log.is_busy() && !self.config.loses_acknowledged_writes
+    pub(super) fn waits_for_log(&self) -> bool {
+        self.log.is_busy() && (!self.config.loses_acknowledged_writes || self.log.halt().is_some())
     }
 
     /// Starts the new timers of a turn that ends at `end`, unless its output waits for a commit.

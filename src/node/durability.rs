@@ -3,11 +3,13 @@
 //! At the end of a turn, the turn's lines are moved out of the output. They are moved back when the records of this and all
 //! earlier turns are committed. Later output is held as well, because it can depend on records that are not durable.
 //! The timers wait with the lines, so that no call times out before it is sent.
+//!
+//! A node that has [halted](Halt) never starts another commit, so its output is never released.
 
 use std::mem;
 
 use super::timers::TimerEvent;
-use crate::store::Records;
+use crate::store::{Halt, Records};
 use crate::time::{Duration, Instant};
 use crate::timer::{TimerKey, Wheel};
 use crate::wire::out::OutBuffer;
@@ -20,11 +22,18 @@ pub(super) struct TurnLog {
     /// What waits for the commit in progress.
     held: Held,
     /// The records of the next commit.
-    pub(super) next: Records,
+    next: Records,
     /// What waits for the next commit.
     held_for_next: Held,
     /// Timers whose commit has ended. They start when the node next learns the time.
     released: Vec<HeldTimer>,
+    /// Whether the node has recovered a record, or has tried to persist one.
+    is_used: bool,
+    /// Whether records have no place: neither a folder, nor memory by choice.
+    pub(super) lacks_folder: bool,
+    /// The text of the first panic.
+    panic: Option<String>,
+    halt: Option<Box<Halt>>,
 }
 
 /// A timer that has not started, and its delay.
@@ -45,10 +54,50 @@ impl Held {
 }
 
 impl TurnLog {
-    /// Whether there are records that are not durable.
+    /// Whether there are records that are not durable, or the node has halted.
     #[inline(always)]
     pub(super) const fn is_busy(&self) -> bool {
-        self.committing.is_some() || !self.next.is_empty()
+        self.committing.is_some() || !self.next.is_empty() || self.halt.is_some()
+    }
+
+    pub(super) fn halt(&self) -> Option<&Halt> {
+        self.halt.as_deref()
+    }
+
+    /// Returns the records of the next commit, to add one. Without a folder, the node halts.
+    #[inline]
+    pub(super) fn records(&mut self) -> &mut Records {
+        self.note_use();
+        if self.lacks_folder {
+            self.halt.get_or_insert_with(|| Box::new(Halt::NoFolder));
+        }
+        &mut self.next
+    }
+
+    /// Records that the node uses its log. After a panic, the node halts. Returns whether this is the first use.
+    #[inline]
+    pub(super) fn note_use(&mut self) -> bool {
+        let is_first = !mem::replace(&mut self.is_used, true);
+        if is_first {
+            self.halt_after_panic();
+        }
+        is_first
+    }
+
+    /// Records a panic. If the node uses its log, it halts.
+    #[cold]
+    pub(super) fn note_panic(&mut self, text: &str) {
+        self.panic.get_or_insert_with(|| text.to_owned());
+        if self.is_used {
+            self.halt_after_panic();
+        }
+    }
+
+    #[cold]
+    fn halt_after_panic(&mut self) {
+        if let Some(text) = &self.panic {
+            self.halt.get_or_insert_with(|| Box::new(Halt::Panic(text.clone())));
+        }
     }
 
     /// Number of bytes that are held.
@@ -56,9 +105,13 @@ impl TurnLog {
         self.held.lines.len() + self.held_for_next.lines.len()
     }
 
-    /// Holds the output of a turn: `out` from `start` on.
+    /// Holds the output of a turn: `out` from `start` on. After a halt, drops it with the records.
     pub(super) fn hold(&mut self, start: usize, out: &mut OutBuffer) {
         out.take_from(start, &mut self.held_for_next.lines);
+        if self.halt.is_some() {
+            self.held_for_next = Held::default();
+            self.next.clear();
+        }
     }
 
     /// Holds the new timers of the turn that started at `now`.
@@ -80,10 +133,10 @@ impl TurnLog {
         }
     }
 
-    /// Starts the next commit and returns its records, unless a commit is in progress.
+    /// Starts the next commit and returns its records, unless a commit is in progress or the node has halted.
     #[inline]
     pub(super) fn poll(&mut self) -> Option<&Records> {
-        if self.committing.is_some() || self.next.is_empty() {
+        if self.committing.is_some() || self.next.is_empty() || self.halt.is_some() {
             return None;
         }
 
@@ -98,7 +151,7 @@ impl TurnLog {
         self.held.release(out, &mut self.released);
 
         // Without further records, the later turns depend only on this commit.
-        if self.next.is_empty() {
+        if !self.is_busy() {
             self.held_for_next.release(out, &mut self.released);
             records.clear();
             self.next = records;

@@ -14,6 +14,7 @@ use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
 use crate::json::text::excerpt;
 use crate::json::value::Integer;
+use crate::store::Halt;
 use crate::telemetry::log_failure;
 use crate::wire::envelope::{Envelope, SchemaError, UncheckedEnvelope};
 use crate::wire::error::{ErrorCode, RpcError};
@@ -81,16 +82,30 @@ impl Core {
         warn!("line {line}: ignored: dest is {dest:?}, but this node is {id:?}");
     }
 
-    /// Counts a panic, and fails the node's test if there is one. Returns the text of the panic.
+    /// Counts a panic, fails the node's test if there is one, and halts a node that uses its log. Returns the text of the panic.
     #[cold]
     pub(super) fn count_panic(&mut self, panic: &(dyn Any + Send)) -> String {
         self.writer.counters.panics += 1;
         let text = first_panic_text(panic, &self.view);
+        self.log.note_panic(&text);
         if !panic.is::<SenderPanicked>() {
             record_panic(&text);
             self.view.last_panic.replace(text.clone());
         }
         text
+    }
+
+    /// Records that the node uses its log. Returns an error if records have no place, and logs the first one.
+    #[inline]
+    pub(super) fn check_log(&mut self) -> Result<(), RpcError> {
+        let is_first = self.log.note_use();
+        if !self.log.lacks_folder {
+            return Ok(());
+        }
+        if is_first {
+            log_failure(Level::Error, format_args!("{}", Halt::NoFolder));
+        }
+        Err(RpcError::new(ErrorCode::CRASH, Halt::NoFolder.to_string()))
     }
 
     /// Sends the client the text of a handler's panic.

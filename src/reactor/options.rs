@@ -5,8 +5,11 @@ use std::path::PathBuf;
 
 use log::LevelFilter;
 
+use crate::store::{IN_MEMORY, MEMORY};
 use crate::time::Duration;
 use crate::wire::lines::LINE_MAX;
+
+const DATA: &str = "MESSENGER_DATA";
 
 /// Reactor options. Later versions can add fields, so end a literal with `..Options::default()`.
 #[derive(Clone, Debug)]
@@ -28,8 +31,8 @@ pub struct Options {
     /// A file for all messages received and sent, one line of JSON each. `{node}` in its name becomes the node's id, because
     /// Maelstrom passes the same options to all nodes.
     pub trace: Option<PathBuf>,
-    /// The folder for the records that the handler [persists](crate::Context::persist). Without a folder, a warning is
-    /// logged, and the records are lost when the process ends.
+    /// The folder for the records that the handler [persists](crate::Context::persist). With `:memory:`, they are lost when
+    /// the process ends. With `None`, each record is an error, unless the environment has `MESSENGER_DATA=:memory:`.
     pub data: Option<PathBuf>,
     /// The level of the logger that [`run_with`](crate::run_with) installs, or `None` for no logger.
     pub log_level: Option<LevelFilter>,
@@ -74,6 +77,13 @@ impl Default for Options {
 }
 
 /// The folder in the environment variable `MESSENGER_DATA`, which the workbench sets for each node of a test.
+///
+/// The value `:memory:` is no folder.
 pub fn data_folder() -> Option<PathBuf> {
-    env::var_os("MESSENGER_DATA").filter(|folder| !folder.is_empty()).map(PathBuf::from)
+    env::var_os(DATA).filter(|folder| !folder.is_empty() && folder != MEMORY).map(PathBuf::from)
+}
+
+/// Whether the environment chooses memory for a node without a data folder.
+pub(super) fn is_memory_chosen() -> bool {
+    env::var_os(DATA).is_some_and(|value| value == MEMORY) || env::var_os(IN_MEMORY).is_some()
 }

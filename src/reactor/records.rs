@@ -4,48 +4,64 @@ use std::io;
 use std::path::Path;
 use std::sync::Once;
 
+use super::options::is_memory_chosen;
 use crate::node::{Handler, Node};
-use crate::store::{Folder, Store as _};
+use crate::store::{Folder, MEMORY, Store as _, StoreError};
 use crate::wire::out::OutBuffer;
 
-/// The data folder. Without one, the records are lost when the process ends.
-pub(super) struct Records(Option<Folder>);
+/// The place of the records.
+pub(super) struct Records {
+    folder: Option<Folder>,
+    /// Whether the records may be lost when the process ends.
+    is_in_memory: bool,
+}
 
 impl Records {
-    pub(super) fn open(folder: Option<&Path>) -> io::Result<Self> {
-        Ok(Self(folder.map(Folder::open).transpose()?))
+    pub(super) fn open(data: Option<&Path>) -> io::Result<Self> {
+        let is_in_memory = data.map_or_else(is_memory_chosen, |data| data.as_os_str() == MEMORY);
+        let folder = data.filter(|_| !is_in_memory).map(Folder::open).transpose()?;
+        Ok(Self { folder, is_in_memory })
     }
 
     /// Passes the stored records to the node.
     pub(super) fn recover<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
-        let Some(folder) = &mut self.0 else { return Ok(()) };
-        Ok(folder.start(node.handler().accepts_copied_data(), &mut |record| node.recover(record))?)
+        if let Some(folder) = &mut self.folder {
+            folder.start(node.handler().accepts_copied_data(), &mut |record| node.recover(record))?;
+        } else if !self.is_in_memory {
+            node.refuse_records();
+        }
+        Ok(())
     }
 
-    /// Commits the new records, and then releases the output that depends on them.
+    /// Commits the new records, and then releases the output that depends on them. After an error, no output may be written.
     #[inline(always)]
     pub(super) fn commit<H: Handler>(&mut self, node: &mut Node<H>, out: &mut OutBuffer) -> io::Result<()> {
-        if self.0.is_some() || node.has_records() { self.commit_all(node, out) } else { Ok(()) }
+        if self.folder.is_some() || node.has_records() { self.commit_all(node, out) } else { Ok(()) }
     }
 
     #[inline(never)]
     fn commit_all<H: Handler>(&mut self, node: &mut Node<H>, out: &mut OutBuffer) -> io::Result<()> {
-        static WARNING: Once = Once::new();
+        static NOTE: Once = Once::new();
 
-        if let Some(folder) = &mut self.0 {
+        if let Some(folder) = &mut self.folder {
             if let Some((number, error)) = node.take_bad_record() {
                 return Err(folder.bad_record(number, error).into());
             }
             if let Some(cluster) = node.cluster() {
-                folder.identify(cluster.id());
+                folder.identify(cluster.id(), node.handler().accepts_copied_data())?;
             }
+        }
+        if let Some(halt) = node.halted() {
+            return Err(StoreError::Halted(halt.clone()).into());
         }
 
         while let Some(records) = node.poll_persist() {
-            match &mut self.0 {
+            match &mut self.folder {
                 Some(folder) => folder.commit(records)?,
-                None => WARNING.call_once(|| {
-                    log::warn!("persisted records are in memory only: set a data folder with --data or MESSENGER_DATA");
+                None => NOTE.call_once(|| {
+                    log::info!(
+                        "the records are in memory only: to keep them, set MESSENGER_DATA to a folder"
+                    );
                 }),
             }
             node.handle_durable(out);

@@ -1,13 +1,12 @@
 //! The id of the node to which a log belongs.
 //!
-//! The id has its own file, which released versions ignore. Their programs can start another node with a log, so that is
-//! only a warning.
+//! The id has its own file. A log without that file has no owner.
 
 use std::io;
 use std::path::Path;
 
-use log::warn;
-
+use super::backend::StoreError;
+use super::error::LogError;
 use super::names::{read_file, replace_file};
 use crate::json::text::excerpt;
 
@@ -22,29 +21,21 @@ pub(super) fn write(folder: &Path, node: &str) -> io::Result<()> {
     replace_file(folder, FILE, &format!("{node}\n"))
 }
 
-/// Logs a warning if the log belongs to another node. A log without an owner gets this node.
-pub(super) fn check(folder: &Path, node: &str) {
-    if let Err(error) = compare(folder, node) {
-        warn!("data folder {}: cannot use {FILE}: {error}", folder.display());
-    }
-}
-
-fn compare(folder: &Path, node: &str) -> io::Result<()> {
-    let stored = read_file(folder, FILE, node.len() as u64 + EXTRA_LEN)?;
+/// Makes a node the owner of an existing log. Refuses the log of another node, unless the node accepts copies.
+pub(super) fn claim(folder: &Path, node: &str, accepts_copies: bool) -> Result<(), StoreError> {
+    let in_folder = |error: io::Error| {
+        LogError::from(io::Error::new(error.kind(), format!("cannot use {FILE}: {error}"))).in_folder(folder)
+    };
+    let stored = read_file(folder, FILE, node.len() as u64 + EXTRA_LEN).map_err(in_folder)?;
     let stored = String::from_utf8_lossy(&stored);
     let owner = stored.strip_suffix('\n').unwrap_or(&stored);
-    if owner.is_empty() {
-        return write(folder, node);
-    }
 
-    if owner != node {
-        warn!(
-            "data folder {} belongs to node {:?}, but this node is {:?}. A node with the data of another node can lose \
-             acknowledged writes. Use one folder for each node. If the node was renamed, delete {FILE} in the folder",
-            folder.display(),
-            excerpt(owner),
-            excerpt(node),
-        );
+    if owner == node {
+        Ok(())
+    } else if owner.is_empty() || accepts_copies {
+        write(folder, node).map_err(in_folder)
+    } else {
+        let [owner, node] = [owner, node].map(|id| excerpt(id).into_owned());
+        Err(StoreError::Foreign { folder: folder.to_owned(), owner, node, file: FILE })
     }
-    Ok(())
 }

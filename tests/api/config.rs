@@ -1,5 +1,7 @@
 //! A node states its settings once, and has them wherever it runs.
 
+use clap::Parser;
+use messenger::args::NodeArgs;
 use messenger::boundary::dedup::DedupConfig;
 use messenger::node::Node;
 use messenger::workbench::test_cluster::{TestCluster, json};
@@ -42,6 +44,35 @@ fn a_test_cluster_changes_only_the_settings_that_differ_from_the_default() {
             let body = cluster.next(Duration::ZERO).unwrap().body;
             assert_eq!((&body["room"], &body["handled"]), (&json!(room), &json!(1)), "{node}");
         }
+    }
+}
+
+#[derive(Parser)]
+struct Cli {
+    #[command(flatten)]
+    node: NodeArgs,
+}
+
+fn config_of(options: &[&str]) -> Config {
+    Cli::parse_from([&["node"], options].concat()).node.config()
+}
+
+#[test]
+fn an_option_overrides_a_setting_also_with_its_default() {
+    for (options, room) in
+        [(&[][..], 7), (&["--max-pending", "1000000"], 1_000_000), (&["--max-pending=3"], 3)]
+    {
+        let mut cluster = TestCluster::of(["n1"]);
+        cluster.start_with("n1", Stated::default(), config_of(options));
+        assert_eq!(cluster.ask("n1", json!({"type": "room"}))["room"], room, "{options:?}");
+    }
+
+    for (options, responses) in [(&[][..], 0), (&["--answer-within", "4.5"], 1)] {
+        let mut cluster = TestCluster::of(["n1"]);
+        cluster.start_with("n1", Late::<true>, config_of(options));
+        cluster.tell("c1", "n1", json!({"type": "echo", "msg_id": 1, "echo": 1}));
+        cluster.pass(Duration::from_secs(1));
+        assert_eq!(cluster.take().len(), responses, "{options:?}");
     }
 }
 

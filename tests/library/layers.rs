@@ -275,6 +275,7 @@ fn only_the_shells_need_unix() {
             "cli",
             "reactor",
             "store::mark",
+            "store::private",
             "workbench::open_files",
             "workbench::program",
             "workbench::tracer",

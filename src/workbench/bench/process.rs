@@ -13,6 +13,7 @@ use smallvec::SmallVec;
 use super::error::{Error, NodeError};
 use super::usage::Usage;
 use crate::assertions::WORKBENCH;
+use crate::store::IN_MEMORY;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
 use crate::wire::reader::{Read, Reader};
@@ -48,6 +49,7 @@ pub(super) fn spawn(program: &Program) -> io::Result<Running> {
     let mut command = program.command(0)?;
     // With these variables, nodes of this crate wait for the disk, and write the lines of `state!` and `agree!`.
     command.env_remove("MESSENGER_DATA").env_remove(WORKBENCH);
+    command.env(IN_MEMORY, "1");
     program.spawn_command(command, Running::OUTSIDE_TEST)
 }
 

@@ -6,7 +6,7 @@ use super::LINE_MAX;
 use super::clock::Clock;
 use crate::assertions::Watch;
 use crate::node::{Date, Handler, Node};
-use crate::store::{BadRecord, Records};
+use crate::store::{BadRecord, Halt, Records};
 use crate::telemetry::capture::{Capture, capture};
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
@@ -50,6 +50,10 @@ pub trait SimulatedNode: Any {
     fn has_remote(&self) -> bool {
         false
     }
+    /// See [`Node::halted`].
+    fn halted(&self) -> Option<&Halt> {
+        None
+    }
 }
 
 impl<W: Handler> SimulatedNode for Node<W> {
@@ -92,6 +96,10 @@ impl<W: Handler> SimulatedNode for Node<W> {
 
     fn has_remote(&self) -> bool {
         Self::has_remote(self)
+    }
+
+    fn halted(&self) -> Option<&Halt> {
+        Self::halted(self)
     }
 }
 
@@ -314,7 +322,7 @@ impl Host {
 
     /// Lets the node handle its input, timers and disk, and updates `due`. Returns whether there was anything to handle.
     fn take_turn(&mut self, inbox: &mut OutBuffer, now: Instant) -> bool {
-        let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else {
+        let Some(node) = self.node.as_mut().filter(|node| !self.is_paused && node.halted().is_none()) else {
             self.due = NOT_DUE;
             return false;
         };
@@ -337,6 +345,13 @@ impl Host {
             is_busy = true;
             node.handle_timeout(own_now, &mut self.out);
             due = node.poll_timeout();
+        }
+
+        if node.halted().is_some() {
+            // A process exits here, before it writes the output of its turn.
+            self.out = OutBuffer::new();
+            self.due = NOT_DUE;
+            return true;
         }
 
         if self.disk.end_write(now) {

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::pattern::{Bindings, matches};
 use crate::assertions::WORKBENCH;
 use crate::json::text::beginning;
+use crate::store::IN_MEMORY;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::start_error;
 
@@ -99,6 +100,8 @@ impl<'a> Session<'a> {
     ) -> io::Result<Self> {
         let path = PathBuf::from(command.get_program());
         start_error::check_script(&path)?;
+        // A conversation has no data folder.
+        command.env(IN_MEMORY, "1");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process =
             Running::spawn(&mut command, WORKBENCH).map_err(|error| start_error::explain(&path, &error))?;

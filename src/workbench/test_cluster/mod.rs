@@ -81,6 +81,7 @@
 //! | `node.blocking` | The closure runs on another thread. | The closure runs at once, and its result arrives after a simulated delay. |
 //! | `cx.remote()`, or a channel that a thread fills | Your own threads can wake the node. | The test does not wait for your threads. Missing responses can make it invalid or unknown. |
 //! | durable log | The log needs a data folder. | The log is on a simulated disk, where a kill can lose unsynced records. |
+//! | a panic of a node that uses its log | The process exits. | The node does nothing more, until you kill and start it. |
 //!
 //! In a process or a `TestCluster`, the node drops a response after [`Config::answer_within`](crate::Config::answer_within).
 //! If the node does not set that limit, `simulate` uses 95 % of the client's timeout.
@@ -321,9 +322,15 @@ impl TestCluster {
                 self.step(end),
                 "{dest} did not respond within {} to {body}{}",
                 Time(within),
-                self.thread_hint()
+                self.hint(dest)
             );
         }
+    }
+
+    /// Returns a possible reason for a missing response, after a semicolon.
+    fn hint(&self, dest: &str) -> String {
+        let halt = self.hosts.node(node_number(dest)).and_then(SimulatedNode::halted);
+        halt.map_or_else(|| self.thread_hint().to_owned(), |halt| format!("; {halt}"))
     }
 
     fn thread_hint(&self) -> &'static str {

@@ -1,11 +1,12 @@
 //! Data folders: acknowledged writes survive a kill, and an unusable folder is a clear error.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::{
-    INIT, INIT_OK, Need, Node, echo, example, folder, kill, lacks, messenger, messenger_path, run, run_text,
+    INIT, INIT_OK, Need, Node, example, folder, kill, lacks, messenger, messenger_path, run, run_text,
 };
 
 fn request(kind: &str, delta: i64) -> String {
@@ -132,44 +133,51 @@ fn an_error_that_main_returns_is_a_sentence() {
     assert_eq!(stderr.matches(&sentence).count(), 1, "{stderr}");
 }
 
-/// Runs a counter with this id, and sends it one request. Returns its warnings.
-fn warnings(folder: &Path, id: &str, kind: &str) -> String {
-    let node = messenger(&["node", "g-counter", "--log-level", "warn", "--data", folder.to_str().unwrap()]);
-    let input = format!("{}\n{}\n", INIT.replace(r#","n2""#, ""), request(kind, 1)).replace("n1", id);
+/// Runs a built-in node with this id, and sends it a write. Returns its stderr if it has refused to start.
+fn refusal(kind: &str, folder: &Path, id: &str) -> Option<String> {
+    let node = messenger(&["node", kind, "--data", folder.to_str().unwrap()]);
+    let write = if kind == "kafka" { request(r#"send","key":"k","msg":"m"#, 0) } else { request("add", 1) };
+    let input = format!("{}\n{write}\n", INIT.replace(r#","n2""#, "")).replace("n1", id);
     let (status, stdout, stderr) = run_text(node, input.as_bytes());
-    assert!(status == Some(0) && stdout.contains(&format!("{kind}_ok")), "{stderr}");
-    stderr
+    assert_eq!(
+        (status, stdout.matches("_ok").count()),
+        if stdout.is_empty() { (Some(1), 0) } else { (Some(0), 2) }
+    );
+    stdout.is_empty().then_some(stderr)
 }
 
 #[test]
-fn a_log_belongs_to_the_node_that_created_it() {
+fn a_node_refuses_the_log_of_another_node() {
     let folder = folder("owner");
-    assert_eq!(warnings(&folder, "n7", "read"), "", "this node persists nothing");
-    assert_eq!(warnings(&folder, "n1", "add"), "");
-    for kind in ["read", "add", "read"] {
-        let warning = warnings(&folder, "n10", kind);
-        assert!(warning.contains(r#"belongs to node "n1", but this node is "n10""#), "{warning}");
-        assert_eq!(warning.lines().count(), 1);
+    assert_eq!(refusal("kafka", &folder, "n1"), None);
+    for _ in 0..2 {
+        let error = refusal("kafka", &folder, "n10").unwrap();
+        assert!(error.contains(r#"belongs to node "n1", but this node is "n10""#), "{error}");
     }
-    assert_eq!(warnings(&folder, "n1", "read"), "");
+    assert_eq!(refusal("kafka", &folder, "n1"), None);
 
     fs::remove_file(folder.join("log.redb")).unwrap();
-    assert_eq!(warnings(&folder, "n2", "add") + &warnings(&folder, "n2", "read"), "");
+    assert_eq!([refusal("kafka", &folder, "n2"), refusal("kafka", &folder, "n2")], [None, None]);
 }
 
-/// Released versions write no id.
+#[test]
+fn a_node_that_accepts_copies_accepts_the_log_of_another_node() {
+    let folder = folder("accepted-owner");
+    assert_eq!([refusal("g-counter", &folder, "n1"), refusal("g-counter", &folder, "n2")], [None, None]);
+}
+
 #[test]
 fn a_log_without_an_id_gets_that_of_its_next_node() {
     let folder = folder("no-owner");
-    warnings(&folder, "n1", "add");
+    refusal("kafka", &folder, "n1");
     let file = folder.join("log.redb.node");
     fs::remove_file(&file).unwrap();
-    assert_eq!(warnings(&folder, "n2", "read"), "");
-    assert!(warnings(&folder, "n1", "read").contains(r#"belongs to node "n2""#));
+    assert_eq!(refusal("kafka", &folder, "n2"), None);
+    assert!(refusal("kafka", &folder, "n1").unwrap().contains(r#"belongs to node "n2""#));
 
     fs::remove_file(&file).unwrap();
     fs::create_dir(&file).unwrap();
-    assert!(warnings(&folder, "n1", "read").contains("cannot use log.redb.node"));
+    assert!(refusal("kafka", &folder, "n1").unwrap().contains("cannot use log.redb.node"));
 }
 
 #[test]
@@ -278,20 +286,15 @@ fn nodes_that_depend_on_their_whole_log_refuse_a_copy() {
 }
 
 #[test]
-fn persisting_without_a_folder_is_logged_once() {
-    let mut node = Node::spawn(example("persistent_sum").env_remove("MESSENGER_DATA"));
-    node.request(INIT);
-    node.request(&request("add", 1));
-    node.request(&request("add", 1));
-    let stderr = node.end();
-    assert_eq!(
-        stderr.matches("are in memory only: set a data folder with --data or MESSENGER_DATA").count(),
-        1,
-        "{stderr}"
-    );
-    let mut node = Node::initialised();
-    node.request(&echo(1, "1"));
-    assert!(!node.end().contains("MESSENGER_DATA"));
+fn a_new_folder_and_its_log_are_private() {
+    let data = folder("private").join("parent/data");
+    let mut node = Command::new("sh");
+    node.args(["-c", "umask 022; exec \"$0\""]).arg(example("persistent_sum").get_program());
+    node.env("MESSENGER_DATA", &data);
+    assert!(run(node, format!("{INIT}\n{}\n", request("add", 1)).as_bytes()).status.success());
+
+    let modes = ["..", ".", "log.redb"].map(|name| data.join(name).metadata().unwrap().mode() & 0o777);
+    assert_eq!(modes, [0o755, 0o700, 0o600]);
 }
 
 #[test]

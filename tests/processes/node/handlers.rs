@@ -7,7 +7,7 @@ use std::process::{ChildStderr, Command};
 use serde_json::json;
 
 use crate::support::{
-    INIT, INIT_OK, Need, Node, echo, echo_ok, ending_signals, example, kill, lacks, message, messenger,
+    INIT, INIT_OK, Need, Node, echo, echo_ok, ending_signals, example, kill, lacks, message, messenger, run,
     run_text,
 };
 
@@ -339,4 +339,15 @@ fn the_limit_of_tasks_is_logged_once() {
         let log = node.end();
         assert_eq!(log.matches("warn: 10000 tasks run").count(), warnings, "{log}");
     }
+}
+
+#[test]
+fn each_start_has_other_random_numbers_unless_the_program_sets_a_seed() {
+    let output = |seed: &[&str]| {
+        let mut node = example("random_number");
+        node.args(seed);
+        run(node, format!("{INIT}\n{}\n", echo(2, "1")).as_bytes()).stdout
+    };
+    assert_ne!(output(&[]), output(&[]));
+    assert_eq!(output(&["0"]), output(&["0"]));
 }

@@ -4,6 +4,7 @@ mod bad_input;
 mod course;
 mod data;
 mod fairness;
+mod halts;
 mod handlers;
 pub mod reactor;
 mod restarts;
