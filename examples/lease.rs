@@ -62,7 +62,7 @@ async fn take_lease(kv: &Kv<Lin, Holder>, own_id: &str, now: Duration) -> Result
     let (holder, until): (String, u64) = kv.read_or("lease", Default::default()).await?;
     let is_free = holder == own_id || until < now.as_micros();
     let new_lease = (own_id, (now + LEASE).as_micros());
-    if is_free && kv.cas_or_create("lease", (holder, until), new_lease).await? == Cas::Swapped {
+    if is_free && kv.try_cas_or_create("lease", (holder, until), new_lease).await? == Cas::Swapped {
         return Ok(());
     }
     Err(RpcError::temporarily_unavailable("another node has the lease"))

@@ -214,7 +214,7 @@ impl TxnListAppend {
             let (next, is_caught_up) = node.with(|this, _| (this.apply_ahead(), this.is_caught_up)).await;
             if is_caught_up && !appends.is_empty() && tried != Some(next) {
                 tried = Some(next);
-                match kv.cas_or_create(key(next), (), (&name, appends)).await {
+                match kv.try_cas_or_create(key(next), (), (&name, appends)).await {
                     Ok(Cas::Swapped) => return,
                     // Another node was faster, or the result is indeterminate: read the slot, unless a node has sent it.
                     _ => continue,

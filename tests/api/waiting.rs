@@ -117,7 +117,7 @@ fn use_service(request: &Request<'_>, cx: &mut Context<'_, Waiting>) -> Result<(
         "lin" => cx.wait(request, async |node| {
             let kv = Kv::<Lin, _>::new(&node);
             let before: i64 = kv.read_or("k", 0).await?;
-            let outcome = kv.cas_or_create("k", before, before + 1).await?;
+            let outcome = kv.try_cas_or_create("k", before, before + 1).await?;
             Ok(Answer::new("lin_ok").field("before", before).field("swapped", outcome == Cas::Swapped))
         }),
         "update" => cx.wait(request, async |node| {
@@ -136,7 +136,7 @@ fn use_service(request: &Request<'_>, cx: &mut Context<'_, Waiting>) -> Result<(
             Ok(Answer::new("seq_ok").field("value", value))
         }),
         "lww" => cx.wait(request, async |node| {
-            let outcome = Kv::<Lww, _>::new(&node).cas("k", 1, 2).await?;
+            let outcome = Kv::<Lww, _>::new(&node).try_cas("k", 1, 2).await?;
             Ok(Answer::new("lww_ok").field("missing", outcome == Cas::Missing))
         }),
         "tso" => {

@@ -15,7 +15,7 @@ pub fn send(key: String, msg: i64, request: &Request, cx: &mut Cx) -> Result {
             let mut log: Vec<i64> = kv.read_or(&key, Vec::new()).await?;
             let offset = log.len();
             log.push(msg);
-            if kv.cas_or_create(&key, &log[..offset], &log).await? == Cas::Swapped {
+            if kv.try_cas_or_create(&key, &log[..offset], &log).await? == Cas::Swapped {
                 return Ok(Answer::with(&Outgoing::SendOk { offset }));
             }
         }
