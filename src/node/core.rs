@@ -62,6 +62,8 @@ pub(super) struct Peer {
     /// The id again, for quick comparisons.
     pub(super) name: Label<WHOLE>,
     pub(super) breaker: Option<Breaker>,
+    /// The node's next `msg_id` at the last failure that the breaker has counted.
+    pub(super) id_after_failure: u64,
 }
 
 impl Core {
@@ -169,7 +171,7 @@ impl Core {
         }
         self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
         let breaker = self.config.breaker.map(Breaker::new);
-        self.peers.push(Peer { id: name.into(), name: Label::new(name), breaker });
+        self.peers.push(Peer { id: name.into(), name: Label::new(name), breaker, id_after_failure: 0 });
     }
 }
 

@@ -1,4 +1,7 @@
 //! A circuit breaker: it stops calls to an unresponsive peer.
+//!
+//! It admits and counts calls, not attempts. An admitted call gets all attempts of its policy, and only its result counts. So a
+//! slow peer that responds within the policy has no failure.
 
 use fastrand::Rng;
 
@@ -8,7 +11,8 @@ use crate::time::{Duration, Instant};
 /// `..BreakerConfig::default()`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct BreakerConfig {
-    /// Number of consecutive failures that open the breaker.
+    /// Number of consecutive failed calls that open the breaker. A call fails if it ends with a timeout, with error 11 or
+    /// with an indeterminate error.
     pub failures: u32,
     /// Time that the breaker stays open. A random time of up to half of this is added, so that not all nodes send again at
     /// the same time.
@@ -56,8 +60,14 @@ impl Breaker {
                 *until = now + cool_down;
             }
             State::Open { until } | State::HalfOpen { until, .. } if now < *until => return false,
-            // The cool-down is over, or the probes had no result.
-            _ => self.state = State::HalfOpen { started: 1, succeeded: 0, until: now + cool_down },
+            State::Open { .. } => {
+                self.state = State::HalfOpen { started: 1, succeeded: 0, until: now + cool_down };
+            }
+            // Some probes have no result.
+            State::HalfOpen { started, succeeded, until } => {
+                *started = *succeeded + 1;
+                *until = now + cool_down;
+            }
         }
         true
     }
@@ -193,6 +203,17 @@ mod tests {
         assert!(breaker.allows(at(150)));
         assert_eq!(allowed(&mut breaker, at(249)), 0);
         assert_eq!(allowed(&mut breaker, at(250)), 2);
+    }
+
+    #[test]
+    fn a_successful_probe_still_counts_after_the_others_are_replaced() {
+        let mut breaker = open_breaker();
+        assert_eq!(allowed(&mut breaker, at(100)), 2);
+        breaker.succeeded();
+        assert_eq!(allowed(&mut breaker, at(200)), 1);
+
+        breaker.succeeded();
+        assert_eq!(breaker.state, State::Closed { failures: 0 });
     }
 
     #[test]

@@ -120,10 +120,10 @@ fn a_duplicate_refusal_does_not_repeat_an_attempt_that_timed_out() {
 #[test]
 fn a_deadline_or_a_breaker_does_not_make_a_call_definite() {
     let many = Policy::repeat(9, WAIT);
-    let breaker = BreakerConfig { failures: 2, ..BreakerConfig::default() };
+    let breaker = BreakerConfig { failures: 1, ..BreakerConfig::default() };
     for mut cluster in [
         calling(Policy { deadline: Duration::from_millis(150), ..many }),
-        calling_with(many, Config { breaker: Some(breaker), ..Config::default() }),
+        calling_with(TWICE, Config { breaker: Some(breaker), ..Config::default() }),
     ] {
         cluster.pass(WAIT);
         cluster.receive("n2", error(2, 11));

@@ -92,6 +92,7 @@ impl<H> Context<'_, H> {
 
         if envelope.body.kind == "error" {
             let Some(error) = core.handle_error(call, msg_id, &envelope.body) else { return };
+            core.record_error(call.peer, error.code);
             let error = final_error(call, error);
             if let Some(recipient) = self.end_call(key) {
                 complete(recipient, Err(error), self);
@@ -159,12 +160,11 @@ impl<H> Context<'_, H> {
             allows_retry && retries.has_attempts_left(now, due)
         });
 
-        // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
-        if refusal.is_none() && call.callback.is_some() {
-            core.record_failure(peer);
-        }
-
-        let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
+        let Some(retries) = retries else {
+            // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
+            if refusal.is_some() || call.callback.is_some() {
+                core.record_failure(peer);
+            }
             core.writer.counters.reaped += 1;
             let error = match refusal {
                 Some(error) => final_error(call, error),
@@ -254,22 +254,26 @@ impl Core {
         counters.unmatched_replies += 1;
         log::debug!("line {}: ignored: a reply from {:?} to no pending call", counters.lines, envelope.src);
         self.writer.one_way.log_response(envelope);
+        if self.config.breaker.is_some() {
+            self.record_unmatched(envelope);
+        }
+    }
+
+    /// Records a reply to no pending call as a success, if its request was sent after the peer's last failure.
+    ///
+    /// A quorum call cancels its call to the slowest peer, so that peer's probes have no other result.
+    fn record_unmatched(&mut self, Envelope { src, body, .. }: &Envelope<'_>) {
+        let Some(&peer) = self.writer.peers.get(&**src) else { return };
+        let is_recent = body.replied_id().is_some_and(|id| id >= self.peers[peer.0].id_after_failure);
+        if is_recent && !(body.kind == "error" && is_refusal(remote_error(body).code)) {
+            self.record_success(peer);
+        }
     }
 
     /// Handles a reply of type `error` to the attempt `msg_id`. Returns the error if it ends the call.
-    fn handle_error<C>(
-        &mut self,
-        call: &mut pending::Call<C>,
-        msg_id: u64,
-        body: &Body<'_>,
-    ) -> Option<RpcError> {
-        let peer = call.peer;
+    fn handle_error<C>(&self, call: &mut pending::Call<C>, msg_id: u64, body: &Body<'_>) -> Option<RpcError> {
         let error = remote_error(body);
-        let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
-        let Some(retries) = &mut call.retries else {
-            self.record_error(peer, is_refusal);
-            return Some(error);
-        };
+        let Some(retries) = &mut call.retries else { return Some(error) };
 
         retries.record_error(msg_id, error.code);
         let allows_retry = retries.policy.may_retry(error.code);
@@ -278,9 +282,6 @@ impl Core {
             return None;
         }
 
-        if !is_refusal || retries.refusal.is_none() {
-            self.record_error(peer, is_refusal);
-        }
         let due = self.wheel.deadline(call.timer).expect("a pending call has a timer");
         if allows_retry && retries.has_attempts_left(self.now, due) {
             // The next attempt starts when this attempt times out.
@@ -306,19 +307,26 @@ impl Core {
 
     /// Records a failed call in the peer's breaker.
     fn record_failure(&mut self, peer: PeerId) {
-        if let Some(breaker) = &mut self.peers[peer.0].breaker {
+        let peer = &mut self.peers[peer.0];
+        if let Some(breaker) = &mut peer.breaker {
             breaker.failed(self.now, &mut self.rng);
+            peer.id_after_failure = self.writer.next_call_id();
         }
     }
 
-    /// Records an error in the peer's breaker. Only a refusal counts as a failure.
-    fn record_error(&mut self, peer: PeerId, is_refusal: bool) {
-        if is_refusal {
+    /// Records the error that ends a call in the peer's breaker. Only a refusal counts as a failure.
+    fn record_error(&mut self, peer: PeerId, code: ErrorCode) {
+        if is_refusal(code) {
             self.record_failure(peer);
         } else {
             self.record_success(peer);
         }
     }
+}
+
+/// Whether an error shows that the peer cannot handle requests.
+fn is_refusal(code: ErrorCode) -> bool {
+    code == ErrorCode::TEMPORARILY_UNAVAILABLE || !code.is_definite()
 }
 
 /// Warns once. The usual cause is a literal that sets `attempts`, and takes the deadline of `Policy::once`.
