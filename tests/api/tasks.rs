@@ -1,10 +1,15 @@
 //! Time limits, conditions and the handles of tasks.
 
+use std::cell::Cell;
 use std::future::{pending, ready};
+use std::rc::Rc;
 
-use messenger::node::Config;
+use futures_util::FutureExt as _;
+use messenger::node::{Config, Node};
 use messenger::workbench::TestCluster;
-use messenger::{Answer, Context, Duration, Handle, Handler, Policy, Request, RpcError, Task, at_init};
+use messenger::{
+    Answer, Context, Duration, Handle, Handler, Instant, Policy, Request, RpcError, Task, at_init,
+};
 use serde_json::{Value, json};
 
 use crate::one_node::{OneNode as _, n1};
@@ -17,7 +22,7 @@ struct State {
     /// The level that the end of the turn sets.
     next_level: Option<i64>,
     is_locked: bool,
-    checks: std::cell::Cell<u32>,
+    checks: Cell<u32>,
     task: Option<Task<i64>>,
 }
 
@@ -250,4 +255,48 @@ fn a_queued_command_of_a_cancelled_task_does_not_run() {
     let mut cluster = n1(racing, Config::default());
     assert_eq!(cluster.ask("n1", json!({"type": "work"}))["type"], "done");
     assert_eq!(cluster.bodies(), [""; 0]);
+}
+
+#[test]
+fn the_closure_of_a_dropped_future_does_not_start() {
+    let dropping = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            let send = || node.with(|_, cx| cx.broadcast("ran").send());
+            drop(send());
+            assert!(send().now_or_never().is_none());
+            node.sleep(MOMENT).await;
+            Ok(Answer::new("done"))
+        })
+    });
+    let mut cluster = n1(dropping, Config::default());
+    assert_eq!(cluster.ask("n1", json!({"type": "work"}))["type"], "done");
+    assert_eq!(cluster.bodies(), [""; 0]);
+}
+
+#[test]
+fn a_time_limit_loses_no_result_of_a_closure() {
+    let counting = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            let (runs, mut results) = (Rc::new(Cell::new(0)), 0);
+            let count = async {
+                for _ in 0..1_000_000 {
+                    let runs = Rc::clone(&runs);
+                    node.with(move |_, _| runs.set(runs.get() + 1)).await;
+                    results += 1;
+                }
+            };
+            assert!(node.timeout(Duration::from_millis(2), count).await.is_err());
+            node.sleep(MOMENT).await;
+            Ok(Answer::new("done").field("lost", runs.get() - results))
+        })
+    });
+    let mut node = Node::new(counting, Config::default());
+    let input = br#"{"src":"c1","dest":"n1","body":{"type":"init","node_id":"n1","node_ids":["n1"]}}
+{"src":"c1","dest":"n1","body":{"type":"work","msg_id":1}}
+"#;
+    let mut output = node.handle_bytes(Instant::START, input).to_vec();
+    for millis in 1..200 {
+        output.extend(node.handle_bytes(Instant::from_micros(millis * 1000), b""));
+    }
+    assert_eq!(serde_json::from_slice::<Value>(&output).unwrap()["body"]["lost"], 0);
 }

@@ -243,8 +243,11 @@ impl<H: 'static> Handle<H> {
     ///
     /// Alternative to [`state`](Self::state): choose it if the closure needs `cx`, for example to persist a record.
     ///
-    /// The closure runs after this task has begun to wait, so other code can run first. It also runs if the future is
-    /// dropped, as by a timeout or a `select!`, unless its task is [cancelled](crate::node::Task::cancel). Its result is lost then.
+    /// The closure runs after this task has begun to wait, so other code can run first. It does not start if the future
+    /// was dropped, as by a [timeout](Self::timeout) or by `let _ =`, or if its task is [cancelled](crate::node::Task::cancel).
+    ///
+    /// Once the closure has run, the next poll of the future returns its result. A timeout makes that poll first. A `select!`
+    /// that prefers another ready branch drops the result, and so does a cancellation.
     ///
     /// - It cannot borrow a local variable (error `E0373`). Write `move`, and in a loop give it a clone (error `E0382`).
     /// - If it uses `?`, it has to name its error (error `E0282` or `E0283`): end it with `Ok::<_, RpcError>(value)`.
@@ -274,7 +277,11 @@ impl<H: 'static> Handle<H> {
         F: FnOnce(&mut H, &mut Context<'_, H>) -> T + 'static,
     {
         let (sender, receiver) = oneshot::<T>();
-        self.queue(move |handler, cx| sender.send(act(handler, cx)));
+        self.queue(move |handler, cx| {
+            if !sender.is_closed() {
+                sender.send(act(handler, cx));
+            }
+        });
         receiver
     }
 
