@@ -28,8 +28,10 @@ pub struct Config {
     /// Time after a client's request at which the deferred response is dropped. Clients time out after 5 s. If a node
     /// responds to a closed client, Maelstrom ignores the node for the rest of the test.
     ///
-    /// The node counts the responses that it drops. Clients of `lin-kv` time out earlier than others. If the node states no
-    /// limit, a simulation takes 95 % of its clients' timeout. Then only a test with `--bin` reports late responses.
+    /// The node counts the responses that it drops, and logs up to ten in a second.
+    ///
+    /// Clients of `lin-kv` time out earlier than others. If the node states no limit, a simulation takes 95 % of its
+    /// clients' timeout. Then only a test with `--bin` reports late responses.
     pub answer_within: Duration,
     /// The circuit breaker for calls to unresponsive peers, or `None` for no breaker.
     pub breaker: Option<BreakerConfig>,

@@ -7,6 +7,7 @@ use foldhash::fast::FixedState;
 
 use super::deferred::{Deferred, OpenRequests, ReturnAddress};
 use super::fields::{BodyKind, NewBody, type_name};
+use super::late::LateResponses;
 use super::one_way::OneWayMessages;
 use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
@@ -44,6 +45,7 @@ pub(in crate::node) struct MessageWriter {
     pub(super) draft: Draft,
     pub(in crate::node) open: OpenRequests,
     pub(in crate::node) one_way: OneWayMessages,
+    late: LateResponses,
     has_logged_refusal: bool,
 }
 
@@ -83,6 +85,7 @@ impl MessageWriter {
             has_logged_refusal: false,
             open: OpenRequests::new(),
             one_way: OneWayMessages::default(),
+            late: LateResponses::default(),
         }
     }
 
@@ -294,17 +297,20 @@ impl MessageWriter {
     #[inline(always)]
     pub(super) fn end_deferred(&mut self, out: &mut OutBuffer, address: &ReturnAddress, is_late: bool) {
         if is_late {
-            self.withhold(out, address.msg_id.bytes());
+            self.withhold(out, address);
         } else {
             self.metrics.count_late_response(address.kind, address.arrived);
             self.end_not_inlined(out, address.msg_id.bytes());
         }
     }
 
-    /// Counts the unfinished reply as too late for its client, and does not send it.
-    pub(super) fn withhold(&mut self, out: &mut OutBuffer, in_reply_to: &[u8]) {
+    /// Counts and logs the unfinished reply as too late for its client, and does not send it.
+    #[cold]
+    fn withhold(&mut self, out: &mut OutBuffer, address: &ReturnAddress) {
         self.counters.late_answers += 1;
+        self.late.log(address, self.now, self.counters.late_answers);
         if self.trace.watches_sent() {
+            let in_reply_to = address.msg_id.bytes();
             let start = out.end();
             self.write_end(out.line(), in_reply_to);
             self.trace.withheld(&out.line()[start..], in_reply_to);
