@@ -12,7 +12,7 @@ use std::hint::black_box;
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, criterion_group, criterion_main};
-use messenger::internals::{Call, CallKey, PeerId, Pending, TimerKey, Wheel};
+use messenger::internals::{Call, CallKey, Origin, PeerId, Pending, TimerKey, Wheel};
 use messenger::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -114,6 +114,8 @@ fn new_call(msg_id: u64, timer: TimerKey) -> Call<()> {
         retries: None,
         callback: Some(()),
         is_foreground: true,
+        origin: Origin::NONE,
+        has_effect: true,
     }
 }
 

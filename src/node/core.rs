@@ -61,6 +61,7 @@ pub(super) struct Peer {
     pub(super) id: Rc<str>,
     /// The id again, for quick comparisons.
     pub(super) name: Label<WHOLE>,
+    pub(super) is_service: bool,
     pub(super) breaker: Option<Breaker>,
     /// The node's next `msg_id` at the last failure that the breaker has counted.
     pub(super) id_after_failure: u64,
@@ -171,7 +172,14 @@ impl Core {
         }
         self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
         let breaker = self.config.breaker.map(Breaker::new);
-        self.peers.push(Peer { id: name.into(), name: Label::new(name), breaker, id_after_failure: 0 });
+        let is_service = SERVICES.contains(&name);
+        self.peers.push(Peer {
+            id: name.into(),
+            name: Label::new(name),
+            is_service,
+            breaker,
+            id_after_failure: 0,
+        });
     }
 }
 

@@ -142,6 +142,8 @@ impl Core {
         } else {
             self.writer.metrics.count_response(request.kind());
         }
+        let replaced = self.writer.effects.replace_error(self.writer.effects.current, error);
+        let error = replaced.as_ref().unwrap_or(error);
         self.reply_error(request.src(), &request.envelope.dest, msg_id, error, out);
     }
 

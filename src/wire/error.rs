@@ -78,12 +78,28 @@ impl fmt::Debug for ErrorCode {
 }
 
 /// The body of an error message. If a handler returns an error, it is sent to the client.
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// # After an effect
+///
+/// A [definite](ErrorCode::is_definite) code promises that the request had no effect. But the code that `?` or `into` takes from
+/// a failed call, or from a wrong field, describes only that step. So the client gets code 0 instead, if the request's code
+/// has persisted a record, or has sent a one-way message or a call. A read of a service does not count, and neither does a call
+/// that has failed with a definite error. The field [`code`](Self::code) always has the original code.
+///
+/// The request's code is its handler, and the tasks, callbacks and one-shot timers that this code starts. A change of the
+/// handler's state does not count, and neither does what other code sends for the request, such as a periodic timer.
+///
+/// A code that you choose, with [`new`](Self::new) or [`or_code`](OrCode::or_code), always reaches the client.
+#[derive(Clone)]
 pub struct RpcError {
     /// The code.
     pub code: ErrorCode,
     /// A description for people.
     pub text: Cow<'static, str>,
+    /// The code that the error has taken from one step of a request. If `code` differs, the program has chosen that.
+    inherited_code: Option<u8>,
+    /// Whether the failed call itself counts as an effect. Its code is definite only if the program declares it a read.
+    pub(crate) is_counted_as_effect: bool,
 }
 
 impl RpcError {
@@ -106,7 +122,17 @@ impl RpcError {
     /// # });
     /// ```
     pub fn new(code: ErrorCode, text: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, text: text.into() }
+        Self { code, text: text.into(), inherited_code: None, is_counted_as_effect: false }
+    }
+
+    /// Marks the code as that of one step, which the program has not chosen for the whole request.
+    pub(crate) fn inherited(self) -> Self {
+        Self { inherited_code: u8::try_from(self.code.0).ok(), ..self }
+    }
+
+    /// Whether the code is definite and [inherited](Self::inherited).
+    pub(crate) fn has_inherited_promise(&self) -> bool {
+        self.inherited_code.map(i64::from) == Some(self.code.0) && self.code.is_definite()
     }
 
     /// An error with this code, and the texts of another error and of its [causes](Error::source).
@@ -183,6 +209,22 @@ impl<T, E: fmt::Display> OrCode<T> for Result<T, E> {
     }
 }
 
+/// Compares the code and the text.
+impl PartialEq for RpcError {
+    fn eq(&self, other: &Self) -> bool {
+        self.code == other.code && self.text == other.text
+    }
+}
+
+impl Eq for RpcError {}
+
+#[expect(clippy::missing_fields_in_debug, reason = "the private fields are no part of the message")]
+impl fmt::Debug for RpcError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RpcError").field("code", &self.code).field("text", &self.text).finish()
+    }
+}
+
 impl fmt::Display for RpcError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error {:?}: {}", self.code, self.text)
@@ -193,7 +235,7 @@ impl Error for RpcError {}
 
 impl From<SchemaError> for RpcError {
     fn from(error: SchemaError) -> Self {
-        Self::malformed(error.to_string())
+        Self::malformed(error.to_string()).inherited()
     }
 }
 

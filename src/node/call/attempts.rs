@@ -62,7 +62,22 @@ impl<H> Context<'_, H> {
 
         let key = calls.next_key(msg_id);
         let timer = core.start_timeout(due, msg_id);
-        let call = pending::Call { peer, msg_id, waits, timer, retries, callback, is_foreground };
+        let origin = core.writer.effects.current;
+        let has_effect = !(core.writer.is_read && core.peers[peer.0].is_service);
+        if has_effect {
+            core.writer.effects.add();
+        }
+        let call = pending::Call {
+            peer,
+            msg_id,
+            waits,
+            timer,
+            retries,
+            callback,
+            is_foreground,
+            origin,
+            has_effect,
+        };
         calls.insert(call, core.now);
         Ok(key)
     }
@@ -89,11 +104,12 @@ impl<H> Context<'_, H> {
             return core.ignore_reply(envelope);
         };
         core.writer.metrics.round_trip(call.peer.0, core.now - sent);
+        core.writer.effects.current = call.origin;
 
         if envelope.body.kind == "error" {
             let Some(error) = core.handle_error(call, msg_id, &envelope.body) else { return };
             core.record_error(call.peer, error.code);
-            let error = final_error(call, error);
+            let error = core.final_error(call, error);
             if let Some(recipient) = self.end_call(key) {
                 complete(recipient, Err(error), self);
             }
@@ -153,6 +169,7 @@ impl<H> Context<'_, H> {
         let call = calls.get_mut(key)?;
         let peer = call.peer;
         let attempts = call.attempts();
+        core.writer.effects.current = call.origin;
 
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
         let retries = call.retries.as_mut().filter(|retries| {
@@ -167,7 +184,7 @@ impl<H> Context<'_, H> {
             }
             core.writer.counters.reaped += 1;
             let error = match refusal {
-                Some(error) => final_error(call, error),
+                Some(error) => core.final_error(call, error),
                 None => CallError::Timeout { attempts },
             };
             return Some((self.end_call(key)?, error));
@@ -291,6 +308,21 @@ impl Core {
         Some(error)
     }
 
+    /// Returns the result of a call that ends with an error of the peer. A definite error applies only to its own attempt.
+    fn final_error<C>(&mut self, call: &pending::Call<C>, mut error: RpcError) -> CallError {
+        let attempts = call.attempts();
+        if error.code.is_definite() {
+            if call.retries.as_deref().is_some_and(Retries::may_take_effect) {
+                error.is_counted_as_effect = call.has_effect;
+                return CallError::Indeterminate { error, attempts };
+            }
+            if call.has_effect {
+                self.writer.effects.retract(call.origin);
+            }
+        }
+        CallError::Remote { error, attempts }
+    }
+
     #[inline]
     fn breaker_allows(&mut self, peer: PeerId) -> bool {
         let now = self.now;
@@ -337,16 +369,6 @@ fn warn_of_short_deadline(policy: &Policy) {
         let attempts = policy.attempts;
         log::warn!("a policy has {attempts} attempts, but its deadline allows only one: use Policy::repeat or Policy::backoff");
     });
-}
-
-/// The result of a call that ends with an error of the peer. A definite error applies only to its own attempt.
-fn final_error<C>(call: &pending::Call<C>, error: RpcError) -> CallError {
-    let attempts = call.attempts();
-    if error.code.is_definite() && call.retries.as_deref().is_some_and(Retries::may_take_effect) {
-        CallError::Indeterminate { error, attempts }
-    } else {
-        CallError::Remote { error, attempts }
-    }
 }
 
 /// Reads a reply of type `error`. An error without a valid code gets code 13 (crash).

@@ -142,7 +142,7 @@ impl<H> Call<'_, H> {
 #[inline]
 pub(super) fn write_forwarded(body: Value<'_>, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
     let kind = write_members(body, true, line);
-    kind.ok_or_else(|| RpcError::malformed("type of the forwarded body: expected a string"))
+    kind.ok_or_else(|| RpcError::malformed("type of the forwarded body: expected a string").inherited())
 }
 
 impl<H> Context<'_, H> {

@@ -97,6 +97,7 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
 impl NewWork for Box<UnsentCall> {
     #[inline(always)]
     fn queue<H, C>(mut self, waiter: WaiterKey, shared: &Shared<H, C>) {
+        self.origin = shared.origin.get();
         if let Some(current) = &*shared.current.borrow() {
             self.cancellation = Some(Rc::clone(current));
         }
@@ -132,6 +133,7 @@ impl<H> Context<'_, H> {
             return self.fail_call(waiter, CallError::Unsent(cancelled()));
         }
 
+        self.core.writer.effects.current = request.origin;
         // When the node exits, it waits for the task's request, if there is one, but not for this call.
         let UnsentCall { peer, body, policy, .. } = &*request;
         match self.send_body(peer.bytes(), body, policy, Recipient::Waiter(waiter), false) {

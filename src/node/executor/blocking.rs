@@ -94,7 +94,7 @@ impl<H> Context<'_, H> {
         let Workers { spawn, in_progress, rng } = &mut self.core.workers;
         if Arc::strong_count(in_progress) > limit {
             let text = format!("{limit} blocking closures have not ended, which is the maximum");
-            return Err(RpcError::temporarily_unavailable(text));
+            return Err(RpcError::temporarily_unavailable(text).inherited());
         }
         let in_progress = Arc::clone(in_progress);
 
@@ -113,7 +113,8 @@ impl<H> Context<'_, H> {
             drop(in_progress);
             deliver();
         };
-        spawn(Box::new(job))
-            .map_err(|error| RpcError::temporarily_unavailable(format!("no thread can be started: {error}")))
+        spawn(Box::new(job)).map_err(|error| {
+            RpcError::temporarily_unavailable(format!("no thread can be started: {error}")).inherited()
+        })
     }
 }

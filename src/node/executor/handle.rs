@@ -58,7 +58,7 @@ impl<H: 'static> Context<'_, H> {
 
         let deferred = self.defer(request);
         let future = self.continuations.tasks.shared.new_task(self.new_handle(), handler);
-        self.continuations.tasks.start(Some(deferred), future);
+        self.continuations.tasks.start(Some(deferred), self.core.writer.effects.current, future);
         Ok(())
     }
 
@@ -102,14 +102,16 @@ impl<H: 'static> Context<'_, H> {
         self.continuations.tasks.shared.check_room_for_task()?;
 
         let future = self.continuations.tasks.shared.new_task(self.new_handle(), task);
-        self.continuations.tasks.start(None, future);
+        self.continuations.tasks.start(None, self.core.writer.effects.current, future);
         Ok(())
     }
 
+    /// Returns the handle for a new task, which runs for the current request.
     #[inline(always)]
     fn new_handle(&self) -> Handle<H> {
         let shared = &self.continuations.tasks.shared;
         shared.node.get_or_init(|| (self.cluster().clone(), Rc::clone(&self.core.view)));
+        shared.origin.set(self.core.writer.effects.current);
         Handle { shared: Rc::clone(shared) }
     }
 }
@@ -235,7 +237,8 @@ impl<H: 'static> Handle<H> {
 
         // `None`: commands that `task` queues belong to the new task, so cancelling this one keeps them.
         let future = self.shared.as_task(None, || self.shared.new_task(self.clone(), task));
-        self.shared.push(Command::Spawn(future.unwrap_or_else(|panic| resume_unwind(panic))));
+        let future = future.unwrap_or_else(|panic| resume_unwind(panic));
+        self.shared.push(Command::Spawn(self.shared.origin.get(), future));
         Ok(())
     }
 
@@ -277,8 +280,10 @@ impl<H: 'static> Handle<H> {
         F: FnOnce(&mut H, &mut Context<'_, H>) -> T + 'static,
     {
         let (sender, receiver) = oneshot::<T>();
+        let origin = self.shared.origin.get();
         self.queue(move |handler, cx| {
             if !sender.is_closed() {
+                cx.core.writer.effects.current = origin;
                 sender.send(act(handler, cx));
             }
         });

@@ -13,6 +13,7 @@ use super::view::View;
 use super::waiters::{UnsentCall, WaiterKey, Waiters, WakeUp};
 use crate::node::cluster::Cluster;
 use crate::node::quorum::tally::Tally;
+use crate::rpc::effects::Origin;
 use crate::time::Duration;
 use crate::wire::error::RpcError;
 
@@ -29,6 +30,8 @@ pub(in crate::node) struct Shared<H, C> {
     pub(in crate::node) node: OnceCell<(Cluster, Rc<View>)>,
     /// The cancellation of the task whose code runs, if that task has one.
     pub(in crate::node) current: RefCell<Option<Rc<Cancellation>>>,
+    /// The origin of the task whose code runs.
+    pub(in crate::node) origin: Cell<Origin>,
     /// The task that was polled last, and the address of its waker.
     pub(super) polled: Cell<Option<(usize, *const ())>>,
     memory: RefCell<TaskMemory>,
@@ -47,7 +50,7 @@ pub(in crate::node) enum Command<C> {
     StartTimeLimit(WaiterKey, Duration),
     /// Cancels the work of a future that was dropped, and removes its waiter.
     Cancel(WaiterKey),
-    Spawn(BoxedFuture),
+    Spawn(Origin, BoxedFuture),
 }
 
 impl<H, C> Shared<H, C> {
@@ -59,6 +62,7 @@ impl<H, C> Shared<H, C> {
             has_used_handler: Cell::new(false),
             node: OnceCell::new(),
             current: RefCell::default(),
+            origin: Cell::new(Origin::NONE),
             polled: Cell::new(None),
             memory: RefCell::default(),
             task_count: Cell::new(0),
@@ -76,6 +80,16 @@ impl<H, C> Shared<H, C> {
     #[inline(always)]
     pub(in crate::node) fn push_with(&self, command: impl FnOnce() -> Command<C>) {
         self.commands.borrow_mut().push_with(command);
+    }
+
+    /// Whether a call that may have an effect is queued for this request. It is sent even if its future was dropped.
+    #[cold]
+    pub(super) fn has_queued_effect(&self, origin: Origin) -> bool {
+        self.commands.borrow().iter().any(|command| match command {
+            Command::SendCall(_, request) => request.origin == origin && request.has_effect(),
+            Command::SendQuorum(_, tally) => tally.origin == origin,
+            _ => false,
+        })
     }
 
     /// Returns how to wake the code that polls a future with this waker.
@@ -110,7 +124,7 @@ impl<H, C> Shared<H, C> {
         if !self.has_refused_task.replace(true) {
             log::warn!("{text} (`Config::max_waiting`): further ones are refused, and are not logged");
         }
-        RpcError::temporarily_unavailable(text)
+        RpcError::temporarily_unavailable(text).inherited()
     }
 
     /// Counts a new task, and returns the future that `start` creates from its handle.

@@ -25,6 +25,10 @@ impl<T> ShortQueue<T> {
         usize::from(self.first.is_some()) + self.later.len()
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.first.iter().chain(&self.later)
+    }
+
     /// Creates a value after each step that can panic, so that it is written in place.
     #[inline(always)]
     pub(super) fn push_with(&mut self, value: impl FnOnce() -> T) {

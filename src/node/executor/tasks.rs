@@ -10,6 +10,8 @@ use super::task_memory::BoxedFuture;
 use super::wake_queue::WakeQueue;
 use crate::node::core::Core;
 use crate::node::output::deferred::Deferred;
+use crate::rpc::effects::Origin;
+use crate::wire::error::RpcError;
 use crate::wire::out::OutBuffer;
 
 /// The tasks of a node with a handler of type `H`. `C` is the type of a queued closure.
@@ -32,6 +34,7 @@ struct Task {
     future: BoxedFuture,
     /// `None` for a background task.
     request: Option<Deferred>,
+    origin: Origin,
 }
 
 impl<H, C> Tasks<H, C> {
@@ -41,7 +44,7 @@ impl<H, C> Tasks<H, C> {
 
     /// Starts a task with a future from [`Shared::new_task`].
     #[inline(always)]
-    pub(in crate::node) fn start(&mut self, request: Option<Deferred>, future: BoxedFuture) {
+    pub(in crate::node) fn start(&mut self, request: Option<Deferred>, origin: Origin, future: BoxedFuture) {
         let index = self.vacant;
         if index == self.places.len() {
             self.places.push(Place::Vacant(index + 1));
@@ -49,7 +52,7 @@ impl<H, C> Tasks<H, C> {
         let place = &mut self.places[index];
         let Place::Vacant(next) = *place else { unreachable!("the list has only vacant places") };
         // A vacant place owns nothing, and a destructor would keep the task from being written in place.
-        mem::forget(mem::replace(place, Place::Running(Task { future, request })));
+        mem::forget(mem::replace(place, Place::Running(Task { future, request, origin })));
         self.vacant = next;
         self.woken.add(index);
     }
@@ -70,6 +73,7 @@ impl<H, C> Tasks<H, C> {
                 let Some(place) = places.get_mut(index) else { return };
                 let Place::Running(task) = place else { return };
                 shared.polled.set(Some((index, waker.data())));
+                shared.origin.set(task.origin);
 
                 // A result that leaves `catch_unwind` is copied several times.
                 let mut result = Poll::Pending;
@@ -80,15 +84,20 @@ impl<H, C> Tasks<H, C> {
                 }
 
                 let ended = mem::replace(place, Place::Vacant(mem::replace(vacant, index)));
-                let Place::Running(Task { future, request }) = ended else { return };
+                let Place::Running(Task { future, request, origin }) = ended else { return };
                 let dropped = catch_unwind(AssertUnwindSafe(|| shared.drop_task(future)));
                 if let Err(panic) = polled.and(dropped) {
                     core.end_panicked_task(request, &*panic, out);
                 } else if let Poll::Ready(result) = &result {
+                    let has_promise = result.as_ref().is_err_and(RpcError::has_inherited_promise);
+                    if has_promise && request.is_some() && shared.has_queued_effect(origin) {
+                        core.writer.effects.add_for(origin);
+                    }
                     core.end_task(request, result, out);
                 }
             },
         );
+        shared.origin.set(Origin::NONE);
     }
 
     #[inline(always)]

@@ -13,9 +13,11 @@ use std::task::{Poll, Waker};
 use super::cancellation::Cancellation;
 use crate::burst::{self, BurstSlab};
 use crate::node::call::outcome::CallError;
+use crate::node::cluster::SERVICES;
 use crate::node::output::fields::NewBody;
 use crate::node::quorum::tally::{QuorumKey, Tally};
 use crate::node::spare::{CAPACITY_KEPT, Spare};
+use crate::rpc::effects::Origin;
 use crate::rpc::pending::CallKey;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
@@ -84,6 +86,8 @@ pub(in crate::node) struct UnsentCall {
     pub(in crate::node) policy: Policy,
     /// The cancellation of the task that has queued the call, if that task has one.
     pub(in crate::node) cancellation: Option<Rc<Cancellation>>,
+    /// The origin of the task that has queued the call.
+    pub(in crate::node) origin: Origin,
 }
 
 impl Waiters {
@@ -203,7 +207,12 @@ impl UnsentCall {
             body: NewBody::empty(),
             policy: Policy::DEFAULT,
             cancellation: None,
+            origin: Origin::NONE,
         })
+    }
+
+    pub(super) fn has_effect(&self) -> bool {
+        !(self.body.is_read() && SERVICES.contains(&self.peer.as_str()))
     }
 
     pub(in crate::node) const fn body_mut(&mut self) -> &mut Vec<u8> {

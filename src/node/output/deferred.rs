@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::{fmt, mem, thread};
 
 use crate::burst::BurstSlab;
+use crate::rpc::effects::Origin;
 use crate::telemetry::label::{Label, WHOLE};
 use crate::telemetry::metrics::KindId;
 use crate::time::Instant;
@@ -52,6 +53,7 @@ pub(in crate::node) struct ReturnAddress {
     pub(in crate::node) arrived: Instant,
     /// When the client times out.
     pub(in crate::node) until: Instant,
+    pub(in crate::node) origin: Origin,
 }
 
 impl OpenRequests {

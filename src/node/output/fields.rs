@@ -11,6 +11,7 @@ use crate::json::value::Value;
 use crate::json::walk::next_member;
 use crate::json::write::{write_in_one_line, write_name, write_next_key};
 use crate::node::spare::Buffer;
+use crate::rpc::effects::is_read;
 use crate::wire::error::{ErrorCode, RpcError};
 
 const RESERVED: &str = "the fields `type`, `msg_id` and `in_reply_to` are set by the node";
@@ -169,6 +170,15 @@ impl NewBody {
     #[inline(always)]
     pub(in crate::node) const fn header_kind(&self) -> &'static str {
         if let BodyKind::Constant(kind) = self.kind { kind } else { "" }
+    }
+
+    /// Whether the body has the type of a read.
+    pub(in crate::node) fn is_read(&self) -> bool {
+        match &self.kind {
+            BodyKind::Constant(kind) => is_read(kind.as_bytes()),
+            BodyKind::Written(kind) => is_read(&self.members.0[kind.start + 1..kind.end - 1]),
+            BodyKind::Refused(_) => false,
+        }
     }
 
     /// Returns the reason if the body cannot be sent.

@@ -52,12 +52,14 @@ impl Core {
 
         let Some(msg_id) = msg_id else { return self.writer.open.insert_without_address() };
         let kind = self.writer.metrics.kind(request.kind());
+        let origin = self.writer.effects.keep();
         self.writer.open.insert_with(|address| {
             address.dest.set(request.src());
             address.msg_id.set(msg_id.as_str());
             address.kind = kind;
             address.arrived = self.arrived();
             address.until = self.now + self.config.answer_within;
+            address.origin = origin;
         })
     }
 
@@ -89,7 +91,9 @@ impl Core {
         if deferred.with_address(|address| address.is_some_and(|address| !self.is_late(address))) {
             self.writer.counters.errors += 1;
         }
-        self.answer(deferred, "error", out).send_error(error);
+        let replaced =
+            deferred.with_address(|address| self.writer.effects.replace_error(address?.origin, error));
+        self.answer(deferred, "error", out).send_error(replaced.as_ref().unwrap_or(error));
     }
 
     /// Whether the client has timed out. A response to a peer is never late.

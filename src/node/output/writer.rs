@@ -13,6 +13,7 @@ use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
 use crate::node::config::Config;
 use crate::node::request::Request;
+use crate::rpc::effects::{Effects, is_read};
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
 use crate::telemetry::log_failure;
@@ -36,6 +37,8 @@ pub(in crate::node) struct MessageWriter {
     pub(in crate::node) peers: HashMap<Box<str>, PeerId, FixedState>,
     /// The receiver of the unfinished message, if it is in `peers`.
     pub(in crate::node) peer: Option<PeerId>,
+    /// Whether the unfinished call has the type of a read.
+    pub(in crate::node) is_read: bool,
     /// Recent headers, by a hash of receiver and type.
     headers: Box<[Option<Box<Header>>; HEADERS]>,
     /// The smallest `msg_id` of a call. Earlier processes of this node used other numbers.
@@ -44,6 +47,7 @@ pub(in crate::node) struct MessageWriter {
     /// The state of the unfinished [`Message`](crate::node::Message). It is stored here, because each method of a message moves the message.
     pub(super) draft: Draft,
     pub(in crate::node) open: OpenRequests,
+    pub(in crate::node) effects: Effects,
     pub(in crate::node) one_way: OneWayMessages,
     late: LateResponses,
     has_logged_refusal: bool,
@@ -78,12 +82,14 @@ impl MessageWriter {
             src: Vec::new(),
             peers: HashMap::default(),
             peer: None,
+            is_read: false,
             headers: Box::new([const { None }; HEADERS]),
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
             has_logged_refusal: false,
             open: OpenRequests::new(),
+            effects: Effects::new(),
             one_way: OneWayMessages::default(),
             late: LateResponses::default(),
         }
@@ -146,6 +152,7 @@ impl MessageWriter {
     /// Like [`start`](Self::start), but not inlined.
     #[inline(never)]
     pub(in crate::node) fn start_call(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str) -> usize {
+        self.is_read = is_read(kind.as_bytes());
         self.start(out, dest, kind)
     }
 
@@ -215,7 +222,7 @@ impl MessageWriter {
     #[cold]
     pub(in crate::node) fn refuse_peer(&mut self, name: &str) -> RpcError {
         let text = format!("{name:?} is neither a node of this cluster nor a service");
-        let error = RpcError::new(ErrorCode::NODE_NOT_FOUND, text);
+        let error = RpcError::new(ErrorCode::NODE_NOT_FOUND, text).inherited();
         self.log_refusal(&error);
         error
     }
@@ -243,6 +250,7 @@ impl MessageWriter {
 
         // Nearly all types are written without escapes.
         let name = &line[kind.start + 1..kind.end - 1];
+        self.is_read = is_read(name);
         if name.contains(&b'\\') {
             self.trace.set_staged_type(type_name(&line[kind]).as_bytes());
         } else {
@@ -281,6 +289,7 @@ impl MessageWriter {
     /// Ends the unfinished message, which is neither a call nor a response.
     #[inline(always)]
     pub(in crate::node) fn end_one_way(&mut self, out: &mut OutBuffer) {
+        self.effects.add();
         self.one_way.insert(self.numbering.next);
         self.end(out, b"");
     }
@@ -296,6 +305,7 @@ impl MessageWriter {
     /// Ends the unfinished message, which is the response to a deferred request.
     #[inline(always)]
     pub(super) fn end_deferred(&mut self, out: &mut OutBuffer, address: &ReturnAddress, is_late: bool) {
+        self.effects.release(address.origin);
         if is_late {
             self.withhold(out, address);
         } else {

@@ -181,6 +181,7 @@ impl<H: 'static> IntoFuture for QuorumCall<Handle<H>> {
 
 impl NewWork for Box<Tally> {
     fn queue<H, C>(mut self, waiter: WaiterKey, shared: &Shared<H, C>) {
+        self.origin = shared.origin.get();
         self.cancellation.clone_from(&shared.current.borrow());
         shared.push_with(|| Command::SendQuorum(waiter, self));
     }

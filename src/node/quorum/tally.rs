@@ -9,6 +9,7 @@ use crate::node::call::outcome::{CallOutcome, OwnedReply, Reply};
 use crate::node::executor::cancellation::Cancellation;
 use crate::node::output::fields::NewBody;
 use crate::node::spare::CAPACITY_KEPT;
+use crate::rpc::effects::Origin;
 use crate::rpc::pending::CallKey;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
@@ -24,6 +25,8 @@ pub(in crate::node) struct Tally {
     pub(in crate::node) receivers: Vec<Label<WHOLE>>,
     /// The cancellation of the task that has queued the call, if that task has one.
     pub(in crate::node) cancellation: Option<Rc<Cancellation>>,
+    /// The origin of the task that has queued the call.
+    pub(in crate::node) origin: Origin,
     /// The receiver and the id of each call that was sent, or `None` after its end.
     pub(in crate::node) calls: Vec<Option<(Rc<str>, CallKey)>>,
     /// Number of calls that have not ended.
@@ -70,6 +73,7 @@ impl Tally {
             rules: Rules::default(),
             receivers: Vec::new(),
             cancellation: None,
+            origin: Origin::NONE,
             calls: Vec::new(),
             pending: 0,
             needed: 0,

@@ -39,7 +39,7 @@ pub struct NoQuorum {
 }
 
 impl NoQuorum {
-    /// The error code for a client whose request depends on the call.
+    /// The error code for a client whose request has no [effect](RpcError#after-an-effect) but this call.
     ///
     /// It is definite only if each receiver has a definite error: their common code, or else 14 (abort). After any other
     /// response, or without one, the request can have taken effect on that node, and the code is 0.
@@ -74,6 +74,6 @@ impl std::error::Error for NoQuorum {}
 
 impl From<NoQuorum> for RpcError {
     fn from(error: NoQuorum) -> Self {
-        Self::new(error.code(), error.to_string())
+        Self::new(error.code(), error.to_string()).inherited()
     }
 }

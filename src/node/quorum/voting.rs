@@ -26,6 +26,7 @@ impl<H: 'static> Context<'_, H> {
             return self.complete_awaited(waiter, Completion::Votes(tally));
         }
 
+        self.core.writer.effects.current = tally.origin;
         let key = self.start_quorum(tally, Caller::Waiter(waiter));
         self.continuations.tasks.shared.waiters.borrow_mut().set_work(waiter, Work::Quorum(key));
     }
@@ -43,8 +44,10 @@ impl<H: 'static> Context<'_, H> {
         }
 
         if tally.is_decided() {
+            let origin = self.core.writer.effects.current;
             self.continuations.tasks.shared.push(Command::Run(Box::new(move |handler, cx| {
                 if cx.continuations.quorums.is_open(key) {
+                    cx.core.writer.effects.current = origin;
                     cx.end_quorum(handler, key.index);
                 }
             })));
