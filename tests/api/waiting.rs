@@ -182,7 +182,9 @@ fn the_error_of_a_call_is_the_response() {
     assert_eq!((&bodies[1]["code"], &bodies[1]["text"]), (&json!(20), &json!("no such key")));
     cluster.receive("c1", request("in_turn"));
     cluster.receive("n2", json!({"type": "read_ok", "value": "5", "in_reply_to": 3}));
-    assert_eq!(cluster.bodies()[1]["text"], "value: expected an integer of 64 bits, found \"5\"");
+    let body = cluster.bodies().remove(1);
+    assert_eq!(body["code"], 0, "the call to a peer may have had an effect");
+    assert!(body["text"].as_str().unwrap().ends_with("value: expected an integer of 64 bits, found \"5\""));
     cluster.receive("c1", request("in_turn"));
     cluster.pass_ms(1000);
     assert_eq!(cluster.bodies()[1]["code"], 0);
@@ -421,7 +423,7 @@ fn requests_to_services_have_the_right_fields() {
             ("seq-kv", json!({"type": "read", "key": 1}), missing),
         ],
     );
-    assert_eq!(body["code"], 20);
+    assert_eq!(body["code"], 0, "the write has had an effect");
 }
 
 #[test]
