@@ -226,3 +226,66 @@ fn a_long_log_becomes_a_snapshot() {
     // Entries of an old message that are in the snapshot are accepted.
     assert_eq!(result(&server.deliver("n2", &append(2, (2, 5), &[1, 2], 0))), (false, 7));
 }
+
+#[test]
+fn a_request_with_an_old_id_gets_a_response_and_has_no_effect() {
+    let mut server = n1_of(1, raft());
+    server.pass_ms(600);
+    let write =
+        |msg_id: u64, value: u64| json!({"type": "write", "msg_id": msg_id, "key": 1, "value": value});
+    let code = |sent: Vec<(String, Value)>| sent[0].1["code"].clone();
+    assert_eq!(server.deliver("c1", &write(5, 1))[0].1["type"], "write_ok");
+    assert!(server.deliver("c1", &write(5, 1)).is_empty(), "a duplicate");
+    assert_eq!(code(server.deliver("c1", &write(5, 2))), 0);
+    assert_eq!(code(server.deliver("c1", &write(4, 2))), 0);
+    server.pass_ms(1001);
+    assert_eq!(code(server.deliver("c1", &write(5, 1))), 0, "the first request has timed out");
+
+    server.restart(raft());
+    server.pass_ms(600);
+    assert_eq!(code(server.deliver("c1", &write(5, 2))), 0);
+    server.deliver("c1", &json!({"type": "read", "msg_id": 1, "key": 1}));
+    assert_eq!(server.sent_in_ms(5)[0].1["value"], 1);
+}
+
+/// The new leader has not applied the first write when the second one arrives.
+#[test]
+fn a_write_whose_entry_repeats_an_id_gets_error_0() {
+    let mut server = server();
+    server.deliver("n2", &append(2, (0, 0), &[7], 0));
+    let term = elect(&mut server);
+    server.deliver("c7", &json!({"type": "write", "msg_id": 1, "key": 1, "value": 8}));
+    let result =
+        json!({"type": "append_result", "term": term, "is_refused": false, "match_index": 3, "round": 1});
+    let sent = server.deliver("n2", &result);
+    assert_eq!((&*sent[0].0, &sent[0].1["code"]), ("c7", &json!(0)));
+}
+
+#[test]
+fn long_entries_and_snapshots_are_sent_in_parts() {
+    let value = "x".repeat(3 << 20);
+    let mut leader = server();
+    let term = elect(&mut leader);
+    for key in 1..=2 {
+        leader.deliver("c1", &json!({"type": "write", "msg_id": key, "key": key, "value": value}));
+    }
+    let to_n3 =
+        |sent: Vec<(String, Value)>| sent.into_iter().filter(|(dest, _)| dest == "n3").map(|(_, body)| body);
+    assert_eq!(to_n3(leader.sent_in_ms(5)).next().unwrap()["entries"].as_array().unwrap().len(), 1);
+
+    let result_of = |is_refused: bool, index: u64| json!({"type": "append_result", "term": term, "is_refused": is_refused, "match_index": index, "round": 1});
+    leader.deliver("n2", &result_of(false, 3));
+    // This write makes the next snapshot due.
+    leader.deliver("c1", &json!({"type": "write", "msg_id": 3, "key": 3, "value": value.repeat(3)}));
+    leader.deliver("n3", &result_of(true, 0));
+    let parts: Vec<_> = to_n3(leader.sent_in_ms(5)).collect();
+    assert!(parts.len() == 2 && parts.iter().all(|part| part["type"] == "snapshot_part"));
+
+    let mut follower = server();
+    assert!(follower.deliver("n2", &parts[1]).is_empty());
+    assert!(follower.deliver("n2", &parts[1]).is_empty(), "a duplicate");
+    assert_eq!(result(&follower.deliver("n2", &parts[0])), (false, 3));
+    let snapshot: Value = serde_json::from_slice(follower.records("n1").next().unwrap()).unwrap();
+    let registers = &snapshot["snapshot"]["registers"];
+    assert!(registers["values"] == json!({"1": value, "2": value}) && registers["applied"]["c1"] == 2);
+}

@@ -5,6 +5,7 @@ use std::mem;
 use serde::{Deserialize, Serialize};
 
 use super::registers::Command;
+use crate::nodes::batch::batch_len;
 
 pub(super) type Term = u64;
 
@@ -74,11 +75,12 @@ impl Log {
         }
     }
 
-    /// At most `max` entries after an index.
+    /// At most `max` entries after an index, which fit in a message.
     #[inline]
     pub(super) fn entries_after(&self, index: Index, max: usize) -> &[Entry] {
-        let start = self.count_up_to(index);
-        &self.entries[start..self.entries.len().min(start + max)]
+        let later = &self.entries[self.count_up_to(index)..];
+        let sizes = later.iter().take(max).map(|entry| entry.command.as_ref().map_or(0, Command::bytes));
+        &later[..batch_len(sizes)]
     }
 
     /// Replaces the entries after an index.

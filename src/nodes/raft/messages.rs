@@ -49,6 +49,16 @@ pub(super) enum Message {
         registers: Registers,
         round: u64,
     },
+    /// One of `count` parts of a snapshot that does not fit in one message. Only the part that completes it gets a response.
+    SnapshotPart {
+        term: Term,
+        last_included_index: Index,
+        last_included_term: Term,
+        registers: Registers,
+        round: u64,
+        index: usize,
+        count: usize,
+    },
     /// A client's request for the leader, and the time until the client times out.
     Forward {
         client: String,

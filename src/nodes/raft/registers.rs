@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use crate::json::value::OwnedValue;
+use crate::nodes::batch::{batch_len, into_batches};
 use crate::nodes::depth::check_depth;
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// The command of a client. Keys and values can be any JSON, and are compared as JSON texts.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Command {
     Read {
@@ -38,6 +39,16 @@ impl Command {
             Self::Cas { key, from, to, .. } => &[("key", key), ("from", from), ("to", to)],
         };
         fields.iter().try_for_each(|(name, value)| check_depth(name, value.value()))
+    }
+
+    /// The bytes of its key and values.
+    #[inline]
+    pub(super) const fn bytes(&self) -> usize {
+        match self {
+            Self::Read { key } => key.raw().len(),
+            Self::Write { key, value } => key.raw().len() + value.raw().len(),
+            Self::Cas { key, from, to, .. } => key.raw().len() + from.raw().len() + to.raw().len(),
+        }
     }
 }
 
@@ -121,6 +132,32 @@ impl Registers {
     #[inline]
     pub(super) fn has_applied(&self, client: &str, msg_id: u64) -> bool {
         self.applied.get(client).is_some_and(|&last| last >= msg_id)
+    }
+
+    /// Returns copies with a part of the values each, which fit in a message. The first part has the clients.
+    pub(super) fn parts(&self) -> Vec<Self> {
+        let bytes = |(key, value): &(&String, &OwnedValue)| key.len() + value.raw().len();
+        if batch_len(self.values.iter().map(|register| bytes(&register))) == self.values.len() {
+            return vec![self.clone()];
+        }
+
+        let part = |batch: Vec<(&String, &OwnedValue)>| Self {
+            values: batch.into_iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
+            ..Self::default()
+        };
+        let mut parts: Vec<_> =
+            into_batches(self.values.iter().collect(), bytes).into_iter().map(part).collect();
+        parts[0].applied.clone_from(&self.applied);
+        parts[0].clients.clone_from(&self.clients);
+        parts
+    }
+
+    /// Joins all [`parts`](Self::parts), in their order.
+    pub(super) fn from_parts(parts: impl IntoIterator<Item = Self>) -> Self {
+        let mut parts = parts.into_iter();
+        let mut whole = parts.next().unwrap_or_default();
+        whole.values.extend(parts.flat_map(|part| part.values));
+        whole
     }
 
     #[inline]

@@ -19,6 +19,7 @@ use fastrand::Rng;
 use super::log::{Entry, Index, Log, Term};
 use super::messages::{Client, Message, Output, Record};
 use super::registers::{Command, Registers, Response};
+use super::requests::{Arrival, Requests};
 use crate::json::value::OwnedValue;
 use crate::nodes::record::{read_record, to_json};
 use crate::store::BadRecord;
@@ -53,6 +54,15 @@ pub(super) struct Server {
     election_at: Instant,
     /// The time of the last message of a leader.
     leader_contact_at: Option<Instant>,
+    snapshot_parts: SnapshotParts,
+}
+
+/// The received parts of a snapshot.
+#[derive(Debug, Default)]
+struct SnapshotParts {
+    /// The term of the leader, and the last index in its snapshot.
+    id: (Term, Index),
+    parts: BTreeMap<usize, Registers>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -99,8 +109,7 @@ pub(super) struct Leader {
     /// The clients of uncommitted entries.
     writes: BTreeMap<Index, Client>,
     reads: Vec<Read>,
-    /// The `msg_id` of each client's last request. A request with a lower or equal `msg_id` is a duplicate.
-    latest: BTreeMap<String, u64>,
+    requests: Requests,
 }
 
 #[derive(Debug)]
@@ -143,6 +152,7 @@ impl Server {
             role: Role::Follower { leader: None },
             election_at: Instant::END,
             leader_contact_at: None,
+            snapshot_parts: SnapshotParts::default(),
         }
     }
 
@@ -271,6 +281,23 @@ impl Server {
                 };
                 self.send_append_result(src, term, result, round);
             }
+            Message::SnapshotPart {
+                term,
+                last_included_index,
+                last_included_term,
+                registers,
+                round,
+                index,
+                count,
+            } => {
+                if self.follow(src, term)
+                    && let Some(registers) =
+                        self.snapshot_parts.add((term, last_included_index), index, count, registers)
+                {
+                    self.install_snapshot(last_included_index, last_included_term, registers);
+                    self.send_append_result(src, term, Ok(last_included_index), round);
+                }
+            }
             Message::AppendResult { term, is_refused, match_index, round } => {
                 self.handle_append_result(src, term, is_refused, match_index, round);
             }
@@ -317,8 +344,8 @@ impl Server {
 
             if let Role::Leader(leader) = &mut self.role
                 && let Some(client) = leader.writes.remove(&self.last_applied)
-                && let Some(result) = result
             {
+                let result = result.unwrap_or_else(|| Err(old_id(&client)));
                 self.respond(client, result);
             }
         }
@@ -579,7 +606,7 @@ impl Server {
             next_heartbeat: self.now,
             writes: BTreeMap::new(),
             reads: Vec::new(),
-            latest: BTreeMap::new(),
+            requests: Requests::default(),
         });
 
         self.append_after(last, vec![Entry::no_op(self.current_term)]);
@@ -598,15 +625,18 @@ impl Server {
             let text = format!("{PENDING_MAX} requests are pending, which is the maximum");
             return Err(RpcError::temporarily_unavailable(text));
         }
-        if !leader.register_request(&client) {
+        let arrival = leader.requests.register(&client, &command, self.now);
+        if arrival == Arrival::Duplicate {
             return Ok(());
         }
 
         if let Command::Read { key } = command {
             let index = self.commit_index.max(leader.first_index);
             leader.reads.push(Read { client, key, index, round: leader.round + 1 });
-        } else if self.registers.has_applied(&client.id, client.msg_id) {
-            // A duplicate has no effect, so it gets no entry in the log.
+        } else if arrival == Arrival::OldId || self.registers.has_applied(&client.id, client.msg_id) {
+            // A duplicate must have no effect, so it gets no entry in the log.
+            let error = old_id(&client);
+            self.respond(client, Err(error));
             return Ok(());
         } else {
             let entry = Entry {
@@ -649,19 +679,47 @@ impl Server {
         let leader_commit = self.commit_index;
         for (peer, follower) in &mut leader.followers {
             let prev_log_index = follower.next_index - 1;
-            let message = if let Some(prev_log_term) = self.log.term(prev_log_index) {
+            let mut send = |message| self.output.push(Output::Send { to: peer.clone(), message });
+            if let Some(prev_log_term) = self.log.term(prev_log_index) {
                 let entries = self.log.entries_after(prev_log_index, BATCH_MAX).to_vec();
                 // Assume that the entries arrive. If they do not, the follower refuses the next message.
                 follower.next_index += entries.len() as Index;
-                Message::AppendEntries { term, prev_log_index, prev_log_term, entries, leader_commit, round }
+                send(Message::AppendEntries {
+                    term,
+                    prev_log_index,
+                    prev_log_term,
+                    entries,
+                    leader_commit,
+                    round,
+                });
             } else {
                 let last_included_index = self.last_applied;
                 follower.next_index = last_included_index + 1;
                 let last_included_term = self.log.term(last_included_index).unwrap_or_default();
-                let registers = self.registers.clone();
-                Message::InstallSnapshot { term, last_included_index, last_included_term, registers, round }
-            };
-            self.output.push(Output::Send { to: peer.clone(), message });
+                let parts = self.registers.parts();
+                let count = parts.len();
+                for (index, registers) in parts.into_iter().enumerate() {
+                    send(if count == 1 {
+                        Message::InstallSnapshot {
+                            term,
+                            last_included_index,
+                            last_included_term,
+                            registers,
+                            round,
+                        }
+                    } else {
+                        Message::SnapshotPart {
+                            term,
+                            last_included_index,
+                            last_included_term,
+                            registers,
+                            round,
+                            index,
+                            count,
+                        }
+                    });
+                }
+            }
         }
 
         self.serve_reads();
@@ -738,21 +796,6 @@ impl Server {
 }
 
 impl Leader {
-    /// Records the `msg_id` of a request. Returns `false` if the request is a duplicate.
-    #[inline]
-    fn register_request(&mut self, client: &Client) -> bool {
-        if self.latest.len() > PENDING_MAX {
-            self.latest.clear();
-        }
-
-        match self.latest.get_mut(&client.id) {
-            Some(latest) if *latest >= client.msg_id => return false,
-            Some(latest) => *latest = client.msg_id,
-            None => drop(self.latest.insert(client.id.clone(), client.msg_id)),
-        }
-        true
-    }
-
     /// The match index of each server, in descending order.
     #[inline]
     pub(super) fn match_indexes(&self, last_index: Index) -> Vec<Index> {
@@ -762,4 +805,27 @@ impl Leader {
         indexes.reverse();
         indexes
     }
+}
+
+impl SnapshotParts {
+    /// Adds a part, in any order. Returns the snapshot if it is complete. A part of a later snapshot replaces all others.
+    fn add(&mut self, id: (Term, Index), index: usize, count: usize, part: Registers) -> Option<Registers> {
+        if id > self.id {
+            *self = Self { id, parts: BTreeMap::new() };
+        }
+        if id == self.id {
+            self.parts.insert(index, part);
+        }
+
+        let is_complete = id == self.id && self.parts.len() == count;
+        is_complete.then(|| Registers::from_parts(mem::take(&mut self.parts).into_values()))
+    }
+}
+
+/// The error for a write with an old `msg_id`. It is indeterminate, because an earlier copy may have had an effect.
+#[cold]
+fn old_id(client: &Client) -> RpcError {
+    let text =
+        format!("msg_id: expected an id above all earlier ids of {}, found {}", client.id, client.msg_id);
+    RpcError::new(ErrorCode::TIMEOUT, text)
 }
