@@ -20,6 +20,12 @@ pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
     kind.0 == "r"
 }
 
+/// The bytes of a write in a message, without its brackets.
+#[inline]
+pub(super) fn write_bytes(key: &Key, value: Option<&OwnedValue>) -> usize {
+    key.json.raw().len() + value.map_or("null", OwnedValue::raw).len()
+}
+
 /// Reads the micro-operations of a `txn`. `write` is the name of the workload's writes.
 ///
 /// # Errors

@@ -20,8 +20,9 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 
+use super::batch::batch_len;
 use super::record::to_value;
-use super::txn::{Key, MicroOp, is_read, read_txn};
+use super::txn::{Key, MicroOp, is_read, read_txn, write_bytes};
 use super::{only_from_peers, service_timeout, start_name};
 use crate::json::value::OwnedValue;
 use crate::kv::{Cas, Kv, Lin};
@@ -75,6 +76,14 @@ enum Kind {
 struct Transaction {
     client: Deferred,
     ops: Vec<MicroOp>,
+}
+
+impl Transaction {
+    #[inline]
+    fn written_bytes(&self) -> usize {
+        let writes = self.ops.iter().filter(|op| !is_read(op));
+        writes.map(|(_, key, element)| write_bytes(key, element.as_ref())).sum()
+    }
 }
 
 /// Keys and elements, in the order of the appends.
@@ -180,7 +189,7 @@ impl TxnListAppend {
 
     #[inline]
     fn take_batch(&mut self) -> Vec<Transaction> {
-        let count = self.waiting.len().min(BATCH_MAX);
+        let count = batch_len(self.waiting.iter().take(BATCH_MAX).map(Transaction::written_bytes));
         self.is_busy = true;
         self.waiting.drain(..count).collect()
     }

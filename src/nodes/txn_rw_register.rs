@@ -7,15 +7,18 @@
 //! than those that it overwrites or reads, and there are no cycles. No transaction fails, so there are no aborted reads. Only
 //! the last write of a key is sent. A transaction's writes are sent and applied together. Stronger models need coordination.
 //!
+//! A long backlog is sent in parts. The receiver applies them together, because one part can have half of a transaction.
+//!
 //! A node persists its own and received writes, but no acknowledgements. So after a restart, it sends its own writes again,
 //! which has no effect at nodes that have them. Without a disk, a node that is killed loses all values.
 
 use std::collections::BTreeMap;
 
-use super::feed::{self, Feed};
+use super::batch::into_batches;
+use super::feed::{self, Feed, Transfers};
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_json};
-use super::txn::{Key, MicroOp, is_read, read_txn};
+use super::txn::{Key, MicroOp, is_read, read_txn, write_bytes};
 use crate::json::value::OwnedValue;
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -30,6 +33,7 @@ pub struct TxnRwRegister {
     own_index: usize,
     /// This node's last write of each key, if some node may lack it.
     unsent: BTreeMap<Key, Write>,
+    transfers: Transfers<(Key, Write)>,
     log: DiskLog,
 }
 
@@ -65,13 +69,7 @@ impl Handler for TxnRwRegister {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "txn" => self.handle_txn(request, cx),
-            "writes" => {
-                only_from_peers(request, cx)?;
-                let record = (false, index_of(request.src(), cx), request.field("writes")?);
-                self.log.persist(&record, cx);
-                self.apply(record);
-                cx.reply(request, "writes_ok").send()
-            }
+            "writes" => self.handle_writes(request, cx),
             kind => Err(RpcError::not_supported(kind)),
         }
     }
@@ -107,6 +105,23 @@ impl TxnRwRegister {
             self.unsent.insert(key, (self.clock, value));
         }
         result
+    }
+
+    #[inline]
+    fn handle_writes(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        only_from_peers(request, cx)?;
+        let writes = request.field("writes")?;
+        let complete = match request.field("part")? {
+            Some(part) => self.transfers.add(request.src(), part, writes)?,
+            None => Some(writes),
+        };
+
+        if let Some(writes) = complete {
+            let record = (false, index_of(request.src(), cx), writes);
+            self.log.persist(&record, cx);
+            self.apply(record);
+        }
+        cx.reply(request, "writes_ok").send()
     }
 
     /// Applies a transaction and sets the values of its reads. Its stamp is larger than that of any register.
@@ -182,6 +197,11 @@ impl Feed for TxnRwRegister {
         let unsent = self.unsent.iter().filter(|(_, (clock, _))| *clock > after);
         let writes: Writes = unsent.map(|(key, write)| (key.clone(), write.clone())).collect();
         if writes.is_empty() { None } else { Some((writes, self.clock)) }
+    }
+
+    #[inline]
+    fn divide(writes: Writes) -> Vec<Writes> {
+        into_batches(writes, |(key, (_, value))| write_bytes(key, value.as_ref()))
     }
 
     #[inline]

@@ -99,3 +99,29 @@ fn long_logs_become_snapshots() {
     assert_eq!(sent[0].1["writes"].as_array().unwrap().len(), 11);
     assert!(sent[0].1["writes"].as_array().unwrap().contains(&json!([10, [3_000, 2_999]])));
 }
+
+#[test]
+fn a_long_backlog_of_writes_is_sent_in_parts_and_applied_at_once() {
+    let value = "x".repeat(3 << 20);
+    let mut sender = n1_of(2, TxnRwRegister::default());
+    sender.ask(
+        "n1",
+        json!({"type": "txn", "txn": [["w", 1, 1], ["w", 2, value], ["w", 3, value], ["w", 4, 1]]}),
+    );
+    let (_, first) = sender.sent_in_ms(100).remove(0);
+    let (_, second) =
+        sender.deliver("n2", &json!({"type": "writes_ok", "in_reply_to": first["msg_id"]})).remove(0);
+
+    let mut receiver = n1_of(2, TxnRwRegister::default());
+    let read = json!({"type": "txn", "txn": [["r", 1, null], ["r", 4, null]]});
+    assert_eq!(receiver.deliver("n2", &first)[0].1["type"], "writes_ok");
+    assert_eq!(receiver.ask("n1", &read)["txn"], read["txn"]);
+
+    receiver.restart(TxnRwRegister::default());
+    assert_eq!(receiver.deliver("n2", &second)[0].1["code"], 22, "the first part is lost");
+    for part in [&first, &first, &second, &second] {
+        assert_eq!(receiver.deliver("n2", part)[0].1["type"], "writes_ok");
+    }
+    receiver.restart(TxnRwRegister::default());
+    assert_eq!(receiver.ask("n1", &read)["txn"], json!([["r", 1, 1], ["r", 4, 1]]));
+}
