@@ -5,7 +5,7 @@ use std::str::FromStr;
 use super::error::{SchemaError, SyntaxError};
 use super::parser::with_parser;
 use super::text::excerpt;
-use super::typed::Parsed;
+use super::typed::{Parsed, read_missing};
 use super::value::{OwnedValue, Value};
 
 /// A type that can be read from a JSON value. Every type that implements `serde::Deserialize` and does not borrow is such a
@@ -30,6 +30,12 @@ pub trait FromJson: Sized {
     #[doc(hidden)]
     fn read_parsed(parsed: Parsed<'_, '_>, name: &str) -> Result<Self, SchemaError> {
         Self::read(parsed.value(), name)
+    }
+
+    /// The value of a missing field, if the type has one.
+    #[doc(hidden)]
+    fn missing() -> Option<Self> {
+        None
     }
 }
 
@@ -90,5 +96,9 @@ impl<T: serde_core::de::DeserializeOwned> FromJson for T {
     #[inline(always)]
     fn read_parsed(parsed: Parsed<'_, '_>, name: &str) -> Result<Self, SchemaError> {
         parsed.read(name)
+    }
+
+    fn missing() -> Option<Self> {
+        read_missing()
     }
 }

@@ -235,6 +235,61 @@ fn an_earlier_message_hides_no_id() {
 }
 
 #[test]
+fn the_values_of_an_earlier_message_hide_no_id() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(untagged)]
+    enum ByValues {
+        Number { a: u8 },
+        Text { a: String, msg_id: Option<u64> },
+    }
+
+    for body in [r#"{"type":"t","a":1,"msg_id":41}"#, r#"{"type":"t","a":"1","msg_id":41}"#] {
+        assert_like_serde_json::<ByValues>(body);
+        assert_like_serde_json::<Both<(), ByValues>>(body);
+    }
+}
+
+#[test]
+fn an_enum_inside_an_untagged_enum_gets_the_ids_that_it_declares() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(rename_all = "snake_case", deny_unknown_fields)]
+    enum First {
+        Optional { msg_id: Option<u64> },
+        Required { msg_id: u64 },
+        Strict { a: u8 },
+        Map(BTreeMap<String, u8>),
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(rename_all = "snake_case")]
+    enum Second {
+        Unit,
+        Flat(Both<(), Ids>),
+        Text { a: String, msg_id: Option<u64> },
+    }
+
+    #[derive(Deserialize, Serialize)]
+    #[serde(untagged)]
+    enum Any {
+        First(First),
+        Second(Second),
+    }
+
+    for (kind, fields, expected) in [
+        ("optional", "", json!({"msg_id": 41})),
+        ("required", "", json!({"msg_id": 41})),
+        ("strict", r#""a":1,"#, json!({"a": 1})),
+        ("map", r#""a":1,"#, json!({"a": 1})),
+        ("flat", "", json!({"msg_id": 41, "in_reply_to": null})),
+        ("text", r#""a":"1","#, json!({"a": "1", "msg_id": 41})),
+    ] {
+        let body = format!(r#"{{"type":"{kind}",{fields}"msg_id":41}}"#);
+        assert_eq!(read::<Any>(&body), json!({kind: expected}));
+    }
+    assert_eq!(read::<Any>(r#"{"type":"unit","msg_id":41}"#), "unit");
+}
+
+#[test]
 fn a_reply_shows_both_ids() {
     let handler = handler_fn(|_, cx| {
         Ok(cx.call("n1", "read").then(|_, outcome, cx| {

@@ -1,4 +1,4 @@
-//! An echo node whose enums have a tag. So it cannot read the integer keys of its own records.
+//! An echo node whose enums have a tag. So it cannot read integer keys in the JSON that it writes by hand.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ impl TypedHandler for Tagged {
 
     fn on_request(&mut self, body: Payload, request: &Request, cx: &mut Context<Self>) -> Result {
         let Payload::Echo { echo } = body else { return Err(RpcError::not_supported(request.kind())) };
-        cx.persist_with(&Payload::Record { counts: [(4, 1)].into() })?;
+        cx.persist(br#"{"type":"record","counts":{"4":1}}"#);
         cx.reply_with(request, &Payload::EchoOk { echo })
     }
 

@@ -10,7 +10,7 @@
 use std::cell::RefCell;
 use std::sync::Once;
 
-use serde_core::de::value::{BorrowedStrDeserializer, BytesDeserializer};
+use serde_core::de::value::{BorrowedStrDeserializer, BytesDeserializer, UnitDeserializer};
 use serde_core::de::{self, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
 use super::error::{Error, watch_duplicates};
@@ -23,6 +23,9 @@ const KNOWN_MAX: usize = 256;
 
 /// Maximum bytes of a `type` whose result is kept.
 const KIND_MAX: usize = 256;
+
+/// In a probe, this id stands for a key that is no string. Every struct refuses it.
+const NO_NAME: &str = "";
 
 thread_local! {
     static KNOWN: RefCell<Vec<Known>> = const { RefCell::new(Vec::new()) };
@@ -40,6 +43,8 @@ pub(super) struct Shape {
     pub(super) keys: u64,
     /// Whether the Rust type gets the field `type` only if it declares it.
     pub(super) hides_type: bool,
+    /// Whether the result is for the enums [inside an `untagged` enum](super::untagged).
+    pub(super) is_inner: bool,
 }
 
 /// The result of a probe.
@@ -84,8 +89,13 @@ pub(super) fn find_reserved(hides_type: bool, read: &dyn Fn(&[&'static str]) -> 
     }
 }
 
+/// Returns the fields for a probe that each variant of an `untagged` enum refuses after the ids, so that serde tries all.
+pub(super) fn in_any_variant(reserved: &[&'static str]) -> Vec<&'static str> {
+    [reserved, &[NO_NAME]].concat()
+}
+
 /// Returns `type`, and then the ids for which a type has a field.
-fn find_ids(has_duplicate: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
+pub(super) fn find_ids(has_duplicate: &dyn Fn(&[&'static str]) -> bool) -> Reserved {
     if has_duplicate(&["msg_id", "msg_id"]) {
         if !has_duplicate(&["msg_id", "in_reply_to", "in_reply_to"]) {
             return &["type", "msg_id"];
@@ -123,6 +133,7 @@ impl<'de, M: MapAccess<'de, Error = Error>> MapAccess<'de> for Probe<'_, M> {
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
         match self.ids.first() {
+            Some(&NO_NAME) => seed.deserialize(UnitDeserializer::new()).map(Some),
             Some(id) => seed.deserialize(BorrowedStrDeserializer::new(id)).map(Some),
             None => self.members.next_key_seed(seed),
         }
@@ -138,7 +149,7 @@ impl<'de, M: MapAccess<'de, Error = Error>> MapAccess<'de> for Probe<'_, M> {
 
 /// Reads a valid id with the reader of real values, which also fills an `Option` or a newtype.
 fn read_id<'de, V: DeserializeSeed<'de>>(seed: V) -> Result<V::Value, Error> {
-    let source = Source { text: Text { line: "1", escapes: false }, superseded: &[], nans: None };
+    let source = Source::new(Text { line: "1", escapes: false });
     seed.deserialize(Reader::new(&source, &Tree::leaf(Entry::new(Tag::Scalar, 0..1))))
 }
 
@@ -228,7 +239,7 @@ mod tests {
     #[test]
     fn results_are_kept_up_to_the_limits() {
         let kind = "k".repeat(KIND_MAX);
-        let shape = |reader| Shape { reader, keys: 0, hides_type: false };
+        let shape = |reader| Shape { reader, keys: 0, hides_type: false, is_inner: false };
         for reader in 0..KNOWN_MAX {
             remember(shape(reader), &kind, &["type"]);
         }

@@ -12,7 +12,7 @@ use super::read::Reader;
 use super::read_body::BodyReader;
 use super::transcode::transcode;
 use super::type_names::is_same_type;
-use super::write::{VALUE, Writer};
+use super::write::{RECORD, VALUE, Writer};
 use crate::json::pass::Pass;
 use crate::json::value::{Integer, Kind, OwnedValue, Value};
 
@@ -20,11 +20,15 @@ use crate::json::value::{Integer, Kind, OwnedValue, Value};
 impl Serialize for Value<'_> {
     #[inline]
     fn serialize<S: serde_core::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if is_same_type::<S, Writer<'_, VALUE>>() {
+        if is_same_type::<S, Writer<'_, VALUE>>() || is_same_type::<S, Writer<'_, RECORD>>() {
             return serializer.serialize_newtype_struct(EXACT, self.raw());
         }
         // The writer would write the decoded string, without the original escapes.
         if is_same_type::<S, Probe<true>>() && self.raw().contains('\\') {
+            return serializer.serialize_unit();
+        }
+        // The writer would write `0`.
+        if is_same_type::<S, Probe<false>>() && self.raw() == "-0" {
             return serializer.serialize_unit();
         }
 

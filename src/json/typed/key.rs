@@ -14,7 +14,7 @@ pub(super) struct Key<'de>(pub(super) Text<'de>);
 #[inline(never)]
 fn with_reader<'de, T>(line: &'de str, escapes: bool, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
     let whole = Tree::leaf(Entry::new(Tag::Key, 0..line.len()));
-    read(Reader::new(&Source { text: Text { line, escapes }, superseded: &[], nans: None }, &whole))
+    read(Reader::new(&Source::new(Text { line, escapes }), &whole))
 }
 
 macro_rules! forward_to_reader {

@@ -121,8 +121,19 @@ pub(super) fn superseded(text: &str) -> Vec<usize> {
 
 /// The path of the value that begins at `at`, such as `body.txn[2][0]`.
 fn path_of(text: &str, name: &str, at: usize) -> String {
+    path_through(scan(text, at).open, name)
+}
+
+/// The path of the value at which an unfinished text ends. In place of a key, or after a member, it is the object.
+pub(super) fn path_of_end(text: &str, name: &str) -> String {
+    let mut open = scan(text, text.len()).open;
+    open.pop_if(|last| text.ends_with('{') || (last.key.is_some() && !text.ends_with(':')));
+    beginning(&path_through(open, name), PATH_MAX).into_owned()
+}
+
+fn path_through(open: Vec<Open<'_>>, name: &str) -> String {
     let mut path = excerpt(name).into_owned();
-    for Open { index, key, .. } in scan(text, at).open {
+    for Open { index, key, .. } in open {
         match key {
             Some(key) => push_key(&mut path, &name_of(key)),
             None => write!(path, "[{index}]").expect("writing to a string cannot fail"),

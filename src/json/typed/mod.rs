@@ -14,7 +14,7 @@ mod exact;
 mod find_type;
 mod key;
 mod locate;
-mod mark;
+mod missing;
 mod name;
 mod nan;
 mod pass_body;
@@ -22,6 +22,7 @@ mod pass_value;
 mod probe;
 mod read;
 mod read_body;
+mod record;
 mod short_string;
 mod sort_integers;
 mod sort_naturals;
@@ -39,15 +40,16 @@ use std::ops::ControlFlow;
 
 use serde_core::de::Deserialize;
 
-use self::buffered::{Reserved, Shape, find_reserved, log_remedy, remember};
+use self::buffered::{Reserved, Shape, find_reserved, in_any_variant, log_remedy, remember};
 use self::error::{Error, Expected};
 use self::locate::{explain, superseded};
+pub(crate) use self::missing::read_missing;
 use self::nan::read_with_nans;
-pub(crate) use self::nan::write_record;
 pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::{BodyReader, TypeField};
+pub(crate) use self::record::{read_record, write_record};
 #[cfg(unix)]
 pub(crate) use self::tables::SortTables;
 use self::untagged::read_untagged;
@@ -80,7 +82,7 @@ impl<'a> Value<'a> {
     }
 
     /// Like [`parse`](Self::parse), but a `null` in place of a float is NaN. A value that `parse` accepts is read the same.
-    pub(crate) fn parse_with_nans<T: Deserialize<'a>>(self, name: &str) -> Result<T, SchemaError> {
+    fn parse_with_nans<T: Deserialize<'a>>(self, name: &str) -> Result<T, SchemaError> {
         let error = match self.parse(name) {
             Err(error) if self.raw().contains("null") => error,
             result => return result,
@@ -130,7 +132,7 @@ impl<'de> Parsed<'de, '_> {
     fn read_or_boxed_error<T: Deserialize<'de>>(&self, name: &str) -> Result<T, Box<SchemaError>> {
         let mut superseded = Vec::new();
         loop {
-            let source = Source { text: self.text, superseded: &superseded, nans: None };
+            let source = Source { superseded: &superseded, ..Source::new(self.text) };
             match T::deserialize(Reader::new(&source, &self.tree)) {
                 Ok(value) => return Ok(value),
                 Err(error) => superseded = keys_to_skip(&source, self.tree.root, name, None, error)?,
@@ -152,7 +154,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     let mut attempt = Attempt::default();
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
-        let source = Source { text: *line, superseded: &attempt.superseded, nans: None };
+        let source = Source { superseded: &attempt.superseded, ..Source::new(*line) };
         let type_field = if attempt.first_error.is_some() { TypeField::Kept } else { TypeField::Unused };
         // A reader that is kept for an error would be copied for each message.
         let body = || BodyReader { source: &source, members, kind, type_field, probe: probe_reserved::<T> };
@@ -188,7 +190,10 @@ fn probe_reserved<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>, shape: Sh
         let only_reserved = body.read_probe::<T>(reserved, false);
         only_reserved.is_err_and(|error| matches!(error.0.expected, Expected::Variants(_)))
     };
-    if accepts(reserved) || lacks_type() || read_untagged::<T>(body).is_some() {
+    // The values of a later body can select another variant of an `untagged` enum, which has a field for an id.
+    let declared = find_reserved(shape.hides_type, &|reserved| accepts(&in_any_variant(reserved)));
+    let suits_all_variants = declared.iter().all(|name| reserved.contains(name));
+    if suits_all_variants && (accepts(reserved) || lacks_type() || read_untagged::<T>(body).is_some()) {
         remember(shape, body.kind, reserved);
     }
     reserved

@@ -1,29 +1,30 @@
-//! Writes and reads records with floats that are not finite.
+//! Reads records with floats that are not finite, which versions up to 0.1.13 store.
 //!
-//! JSON has no number for such a float, so the writer stores `null`. A float field asks the reader for a float, and gets NaN.
+//! JSON has no number for such a float, so such a record has `null`. A float field asks the reader for a float, and gets NaN.
 //! But for `tag`, `untagged` and `flatten`, serde buffers a value before it knows the types. Then the reader has to know
 //! which `null` is a float and which is `None`:
 //!
 //! | record | method |
 //! | --- | --- |
 //! | at most [`FEW_NULLS`] nulls | it has the bytes of `serde_json`, and the reader tries each choice |
-//! | more nulls | each float has a [mark](super::mark) |
+//! | more nulls | each float has a [mark](MARKED_NULL) |
 //! | more nulls, from `serde_json` or a version up to 0.1.4 | a [`Search`] with a limit |
 
 use std::collections::BTreeSet;
 use std::iter;
 
-use serde_core::{Deserialize, Serialize};
+use serde_core::Deserialize;
 
 use super::error::Error;
 use super::locate::{explain, superseded};
-use super::mark::{MARKED_NULL, with_marks};
 use super::read::{Reader, Source};
-use super::write::{Unwritable, write_value};
 use crate::json::error::SchemaError;
 use crate::json::tape::Tree;
 use crate::json::text::Text;
 use crate::json::walk::Walk;
+
+/// A `null` and a tab, which stand for a float.
+const MARKED_NULL: &str = "null\t";
 
 /// This many nulls allow 63 choices.
 const FEW_NULLS: usize = 6;
@@ -42,30 +43,6 @@ struct Null<'a> {
     is_marked: bool,
 }
 
-/// Writes a record into an empty buffer.
-pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>) -> Result<(), Unwritable> {
-    let (written, marks) = with_marks(|| write_value(record, out));
-    if marks > 0 && written.is_ok() {
-        unmark_few_nulls(out, marks);
-    }
-    written
-}
-
-/// Removes the marks if the record has few nulls. If a raw value has a tab that looks like a mark, all tabs stay.
-#[cold]
-fn unmark_few_nulls(record: &mut Vec<u8>, marks: usize) {
-    let Ok(text) = str::from_utf8(record) else { return };
-    let nulls: Vec<_> = nulls(text).take(FEW_NULLS + 1).collect();
-    let marked = nulls.iter().filter(|null| null.is_marked);
-    let tabs: Vec<_> = marked.map(|null| null.address - text.as_ptr().addr() + "null".len()).collect();
-
-    if nulls.len() <= FEW_NULLS && tabs.len() == marks {
-        for &tab in tabs.iter().rev() {
-            record.remove(tab);
-        }
-    }
-}
-
 /// Reads a text with NaN for those nulls that do not fit `T` otherwise.
 pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
     text: Text<'de>,
@@ -75,7 +52,8 @@ pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
     let superseded = superseded(text.line);
     let read = |nans: &[Null<'_>]| {
         let nans: Vec<usize> = nans.iter().map(|null| null.address).collect();
-        T::deserialize(Reader::new(&Source { text, superseded: &superseded, nans: Some(&nans) }, tree))
+        let source = Source { superseded: &superseded, nans: Some(&nans), ..Source::new(text) };
+        T::deserialize(Reader::new(&source, tree))
     };
 
     let mut search = Search {

@@ -78,7 +78,7 @@ impl<'de> Pass<'de, '_> {
     fn taped<T>(&mut self, read: impl FnOnce(Reader<'de, '_>) -> Result<T, Error>) -> Result<T, Fallback> {
         self.step(|pass| {
             let (text, tree) = pass.value().ok_or(Fallback)?;
-            read(Reader::new(&Source { text, superseded: &[], nans: None }, &tree)).map_err(|_| Fallback)
+            read(Reader::new(&Source::new(text), &tree)).map_err(|_| Fallback)
         })
     }
 
@@ -117,7 +117,7 @@ impl<'de> Pass<'de, '_> {
     /// Passes a key that is checked to a map.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn map_key<K: DeserializeSeed<'de>>(&self, key: Entry, seed: K) -> Result<K::Value, Fallback> {
-        let source = Source { text: self.text(), superseded: &[], nans: None };
+        let source = Source::new(self.text());
         seed.deserialize(Reader::new(&source, &Tree::leaf(key))).map_err(|_| Fallback)
     }
 

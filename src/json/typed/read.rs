@@ -17,6 +17,7 @@ use serde_core::de::{
 
 use super::error::{Error, array_of, numbered_nan};
 use super::name::{RAW_VALUE, is_exact};
+use super::record::KEY_MARK;
 use crate::json::naturals::Naturals;
 use crate::json::number::{Number, double, natural, varying_natural};
 use crate::json::scalar::scalar_len;
@@ -35,9 +36,16 @@ pub(super) struct Source<'de, 't> {
     pub(super) superseded: &'t [usize],
     /// With `Some`, a float reads `null` as NaN, and every type reads the nulls at these sorted addresses as NaN.
     pub(super) nans: Option<&'t [usize]>,
+    /// Whether a key with a [`KEY_MARK`] is read without its quotes.
+    pub(super) has_marks: bool,
 }
 
 impl<'de> Source<'de, '_> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(super) const fn new(text: Text<'de>) -> Self {
+        Self { text, superseded: &[], nans: None, has_marks: false }
+    }
+
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn address(&self, entry: Entry) -> usize {
         self.bytes().as_ptr().addr() + entry.range().start
@@ -80,7 +88,21 @@ impl<'de, 't> Reader<'de, 't> {
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn raw(self) -> &'de str {
-        Value::at(self.source.text, self.tree.root).raw()
+        let entry = self.marked_key().map_or(self.tree.root, |range| Entry::new(Tag::Scalar, range));
+        Value::at(self.source.text, entry).raw()
+    }
+
+    /// The range between the quotes, if this is a key of a record that was written as a number, `true` or `false`.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn marked_key(self) -> Option<Range<usize>> {
+        if self.source.has_marks { self.scalar_before_mark() } else { None }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn scalar_before_mark(self) -> Option<Range<usize>> {
+        let is_marked = self.tag() == Tag::Key && self.source.bytes()[self.tree.root.range().end] == KEY_MARK;
+        if is_marked { self.scalar() } else { None }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -288,6 +310,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.locate(match self.tag() {
+            Tag::Key if self.marked_key().is_some() => self.visit_scalar(self.tree.root.inside(), visitor),
             Tag::Key | Tag::String => self.visit_string(visitor),
             Tag::Natural => self.visit_natural(visitor),
             Tag::Negative | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
@@ -351,6 +374,10 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     /// Reads a name. Refuses a number, which code derived by serde would accept.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        // A struct with `flatten` keeps its unknown keys. Any other struct reads a key into one byte, and needs no test.
+        if size_of::<V::Value>() > 1 && self.marked_key().is_some() {
+            return self.deserialize_any(visitor);
+        }
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
             _ => Err(Error::expected("a string")),

@@ -4,7 +4,7 @@
 
 use std::hash::BuildHasher as _;
 use std::marker::PhantomData;
-use std::slice;
+use std::{slice, vec};
 
 use foldhash::fast::FixedState;
 use serde_core::de::value::StrDeserializer;
@@ -52,6 +52,16 @@ impl<'de> BodyReader<'de, '_> {
         reserved: &[&'static str],
         has_others: bool,
     ) -> Result<(), Error> {
+        self.with_probe(reserved, has_others, |probe| T::deserialize(probe).map(drop))
+    }
+
+    /// Calls `read` with the body of [`read_probe`](Self::read_probe).
+    pub(super) fn with_probe<R>(
+        self,
+        reserved: &[&'static str],
+        has_others: bool,
+        read: impl FnOnce(Probe<'_, BodyMembers<'de, '_, vec::IntoIter<Member<'de>>>>) -> R,
+    ) -> R {
         // A repeated key of the body would count as a duplicate too.
         let source = &Source { superseded: &superseded(self.text()), ..*self.source };
         let (types, ids): (Vec<_>, Vec<_>) = reserved.iter().partition(|&&name| name == "type");
@@ -64,14 +74,14 @@ impl<'de> BodyReader<'de, '_> {
             members.extend(Visible { source, members: self.members.iter(), fields: &[] });
         }
         let members = BodyMembers { source, members: members.into_iter(), value: Tree::EMPTY };
-        T::deserialize(Probe { kind: self.kind, ids: &ids, members }).map(drop)
+        read(Probe { kind: self.kind, ids: &ids, members })
     }
 
     /// Returns the reserved fields of a buffered type.
     fn reserved(self, is_untagged: bool) -> Reserved {
         let keys = if is_untagged { self.hash_of_keys() } else { 0 };
-        let shape =
-            Shape { reader: self.probe as usize, keys, hides_type: self.type_field == TypeField::Hidden };
+        let hides_type = self.type_field == TypeField::Hidden;
+        let shape = Shape { reader: self.probe as usize, keys, hides_type, is_inner: false };
         known(shape, self.kind).unwrap_or_else(|| (self.probe)(self, shape))
     }
 
@@ -166,7 +176,7 @@ impl<'de> Iterator for Unreserved<'de> {
     }
 }
 
-struct BodyMembers<'de, 't, I> {
+pub(super) struct BodyMembers<'de, 't, I> {
     source: &'t Source<'de, 't>,
     members: I,
     /// The value of the key that was read last.

@@ -68,6 +68,14 @@ pub(super) fn is_integer<T>() -> bool {
     matches!(name, "&i64" | "&u64" | "&usize" | "&i32" | "&u32" | "i64" | "u64" | "usize" | "i32" | "u32")
 }
 
+/// Whether `K` is a usual key of a map, whose different values have different texts.
+///
+/// If this misses a key, a record with such a map is written more slowly.
+#[inline(always)]
+pub(super) fn is_plain_key<K>() -> bool {
+    is_integer::<K>() || is_same_type::<K, &String>() || is_same_type::<K, &Box<str>>()
+}
+
 /// Whether two types are the same, apart from their lifetimes.
 ///
 /// If this misses our reader, a `Value` in a body is an error. If it misses our writer, a `Value` loses its spelling.

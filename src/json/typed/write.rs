@@ -8,14 +8,14 @@ use std::ops::Range;
 
 use serde_core::ser::{self, Serialize};
 
-use super::mark::null_of_float;
 use super::name::{RAW_VALUE, is_exact, is_json_text};
 use super::probe::{as_natural, as_short_string, take_accepted};
+use super::record::{KEY_MARK, check_flattened_key, check_keys, not_finite, repeated_key, some_null};
 use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
-use super::type_names::is_integer;
+use super::type_names::{is_flattened_key, is_integer, is_plain_key};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
 use crate::json::write_number::NumberList;
@@ -32,9 +32,10 @@ pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -
 /// The start of the error for a key that JSON cannot represent.
 const WRONG_KEY: &str = "the key of a map";
 
+/// Removes the key that begins at `start`, and returns its error.
 #[cold]
-fn wrong_key(first_byte: Option<&u8>) -> Unwritable {
-    let found = match first_byte {
+fn wrong_key(out: &mut Vec<u8>, start: usize) -> Unwritable {
+    let found = match out.drain(start..).next() {
         Some(b'{') => "an object, such as a struct",
         Some(b'[') => "an array, such as a tuple",
         _ => "null",
@@ -42,27 +43,36 @@ fn wrong_key(first_byte: Option<&u8>) -> Unwritable {
     Unwritable::new(format!("{WRONG_KEY}: expected a string, a number, true or false, found {found}"))
 }
 
-/// Appends the key of an object. Numbers and booleans get quotes.
+/// Appends a value inside an array, an object or a body.
 #[cfg_attr(not(debug_assertions), inline(always))]
-fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
+fn write_part<const FORM: Form>(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) -> Written {
+    if const { FORM == RECORD } { value.serialize(Writer::<RECORD> { out }) } else { write_value(value, out) }
+}
+
+/// Appends the key of an object. Numbers and booleans get quotes. Returns whether it has added them.
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn write_key<const FORM: Form>(
+    key: &(impl Serialize + ?Sized),
+    out: &mut Vec<u8>,
+) -> Result<bool, Unwritable> {
     if let Some(number) = as_natural(key) {
         out.push(b'"');
         number.write_json(out);
         out.push(b'"');
-        return Ok(());
+        return Ok(true);
     }
 
     let start = out.len();
-    write_value(key, out)?;
+    write_part::<FORM>(key, out)?;
     match out.get(start) {
-        Some(b'"') => {}
+        Some(b'"') => Ok(false),
         Some(b'-' | b'0'..=b'9' | b't' | b'f') => {
             out.insert(start, b'"');
             out.push(b'"');
+            Ok(true)
         }
-        other => return Err(wrong_key(other)),
+        _ => Err(wrong_key(out, start)),
     }
-    Ok(())
 }
 
 /// Up to this many elements, a set is sorted as text, which allocates nothing.
@@ -83,6 +93,15 @@ pub(super) const WHOLE: Form = 2;
 pub(super) const FIELDS: Form = 3;
 /// The fields of an enum's variant, each after a comma.
 pub(super) const VARIANT: Form = 4;
+/// One JSON value of a [record](super::record). After an error, the output ends at the refused value.
+pub(super) const RECORD: Form = 5;
+/// Like [`TEXT`], in a record, where newlines stay.
+const RECORD_TEXT: Form = 6;
+
+#[cfg_attr(not(debug_assertions), inline(always))]
+const fn is_value(form: Form) -> bool {
+    matches!(form, VALUE | RECORD)
+}
 
 pub(super) struct Writer<'o, const FORM: Form> {
     pub(super) out: &'o mut Vec<u8>,
@@ -93,9 +112,10 @@ impl<'o, const FORM: Form> Writer<'o, FORM> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn object(self) -> Result<Parts<'o, FORM>, Unwritable> {
         match FORM {
-            VALUE => {
-                self.out.push(b'{');
-                Ok(Parts::new(self.out, "}"))
+            VALUE | RECORD => {
+                let object = Parts::new(self.out, "}");
+                object.out.push(b'{');
+                Ok(object)
             }
             WHOLE | FIELDS => Ok(Parts::new(self.out, "")),
             _ => Err(no_object()),
@@ -132,7 +152,7 @@ macro_rules! scalars {
     ($($method:ident $scalar:ty)*) => {$(
         #[inline]
         fn $method(self, value: $scalar) -> Written {
-            if FORM != VALUE {
+            if !is_value(FORM) {
                 return Err(no_object());
             }
             value.write_json(self.out);
@@ -146,8 +166,9 @@ macro_rules! floats {
         #[inline]
         fn $method(self, value: $float) -> Written {
             match FORM {
-                VALUE if value.is_finite() => value.write_json(self.out),
-                VALUE => self.out.extend_from_slice(null_of_float().as_bytes()),
+                VALUE | RECORD if value.is_finite() => value.write_json(self.out),
+                VALUE => self.out.extend_from_slice(b"null"),
+                RECORD => return Err(not_finite(value.into())),
                 _ => return Err(no_object()),
             }
             Ok(())
@@ -177,7 +198,8 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     #[inline]
     fn serialize_str(self, text: &str) -> Written {
         match FORM {
-            VALUE => text.write_json(self.out),
+            VALUE | RECORD => text.write_json(self.out),
+            RECORD_TEXT => self.out.extend_from_slice(text.as_bytes()),
             TEXT => Raw(text.as_bytes()).write_json(self.out),
             _ => return Err(no_object()),
         }
@@ -194,18 +216,28 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_none(self) -> Written {
-        if FORM == VALUE { self.serialize_unit() } else { Err(no_object()) }
+        if is_value(FORM) { self.serialize_unit() } else { Err(no_object()) }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Written {
-        value.serialize(self)
+        if const { FORM != RECORD } {
+            return value.serialize(self);
+        }
+
+        let start = self.out.len();
+        write_part::<FORM>(value, self.out)?;
+        if self.out[start..] == *b"null" {
+            self.out.truncate(start);
+            return Err(some_null());
+        }
+        Ok(())
     }
 
     /// Writes `null` for a value, and no members for a body.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_unit(self) -> Written {
-        if FORM == VALUE {
+        if is_value(FORM) {
             self.out.extend_from_slice(b"null");
         }
         Ok(())
@@ -217,7 +249,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Written {
-        if FORM != VALUE {
+        if !is_value(FORM) {
             return self.fields().map(drop);
         }
         write_name("", variant, "", self.out);
@@ -226,8 +258,8 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
 
     #[inline]
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &'static str, value: &T) -> Written {
-        if FORM == VALUE && is_exact(name) {
-            return value.serialize(Writer::<TEXT> { out: self.out });
+        if is_value(FORM) && is_exact(name) {
+            return write_text::<FORM>(value, self.out);
         }
         value.serialize(self)
     }
@@ -240,18 +272,18 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         variant: &'static str,
         value: &T,
     ) -> Written {
-        if FORM != VALUE {
+        if !is_value(FORM) {
             return value.serialize(self.fields()?);
         }
         self.open_variant(variant);
-        write_value(value, self.out).map_err(|error| error.inside(variant))?;
+        write_part::<FORM>(value, self.out).map_err(|error| error.inside(variant))?;
         self.out.push(b'}');
         Ok(())
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_seq(self, _: Option<usize>) -> Result<Parts<'o, FORM>, Unwritable> {
-        if FORM != VALUE {
+        if !is_value(FORM) {
             return Err(no_object());
         }
         self.out.push(b'[');
@@ -281,14 +313,14 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn serialize_map(self, _: Option<usize>) -> Result<Map<'o, FORM>, Unwritable> {
-        Ok(Map { object: self.object()?, unsorted: None })
+    fn serialize_map(self, length: Option<usize>) -> Result<Map<'o, FORM>, Unwritable> {
+        Ok(Map { object: self.object()?, unsorted: None, lacks_length: length.is_none() })
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         match FORM {
-            VALUE if is_json_text(name) => Ok(Parts::new(self.out, "")),
+            VALUE | RECORD if is_json_text(name) => Ok(Parts::new(self.out, "")),
             _ if is_json_text(name) => Err(no_object()),
             _ => self.object(),
         }
@@ -302,7 +334,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         variant: &'static str,
         _: usize,
     ) -> Result<Parts<'o, FORM>, Unwritable> {
-        if FORM != VALUE {
+        if !is_value(FORM) {
             return Ok(Parts::new(self.fields()?.out, ""));
         }
         self.open_variant(variant);
@@ -339,8 +371,11 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
                 object.member(&key, &value)?;
             }
         }
-        object.close();
-        Ok(())
+        if is_plain_key::<K>() {
+            object.close();
+            return Ok(());
+        }
+        object.close_map()
     }
 }
 
@@ -352,12 +387,15 @@ pub(super) struct Parts<'o, const FORM: Form> {
     has_type: bool,
     /// The closing brackets. If a value has no closing bracket, it is a struct whose only field is JSON text.
     end: &'static str,
+    /// In a record, the position of the opening bracket of an object.
+    start: usize,
 }
 
 impl<'o, const FORM: Form> Parts<'o, FORM> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     const fn new(out: &'o mut Vec<u8>, end: &'static str) -> Self {
-        Self { out, is_first: !matches!(FORM, FIELDS | VARIANT), has_type: FORM != WHOLE, end }
+        let start = if FORM == RECORD { out.len() } else { 0 };
+        Self { out, is_first: !matches!(FORM, FIELDS | VARIANT), has_type: FORM != WHOLE, end, start }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -370,22 +408,35 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
         self.separate();
-        write_value(value, self.out)
+        write_part::<FORM>(value, self.out)
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Written {
-        if FORM == VALUE && self.end.is_empty() {
-            return write_json_text(key, value, self.out);
+        if is_value(FORM) && self.end.is_empty() {
+            return write_json_text::<FORM>(key, value, self.out);
         }
 
         check_key::<FORM>(key.as_bytes(), &mut self.has_type)?;
+        if FORM == RECORD {
+            self.check_against_tag(key)?;
+        }
         if mem::replace(&mut self.is_first, false) {
             write_name("", key, ":", self.out);
         } else {
             write_name(",", key, ":", self.out);
         }
-        write_value(value, self.out).map_err(|error| error.inside(key))
+        write_part::<FORM>(value, self.out).map_err(|error| error.inside(key))
+    }
+
+    /// Refuses a field with the name of the first field. `#[serde(tag)]` puts that field before those of any struct.
+    #[inline]
+    fn check_against_tag(&self, key: &str) -> Written {
+        let members = &self.out[self.start + 1..];
+        match members.get(..key.len() + 2) {
+            Some(first @ [b'"', name @ .., b'"']) if name == key.as_bytes() => Err(repeated_key(first)),
+            _ => Ok(()),
+        }
     }
 
     /// Writes a key of a map. Returns its range without the closing quote, with which `"a b"` would come before `"a"`.
@@ -393,10 +444,13 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     fn key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<Range<usize>, Unwritable> {
         self.separate();
         let start = self.out.len();
-        write_key(key, self.out)?;
+        let is_scalar = write_key::<FORM>(key, self.out)?;
         let end = self.out.len() - 1;
 
-        if FORM != VALUE {
+        if FORM == RECORD && is_scalar {
+            self.out.push(KEY_MARK);
+        }
+        if !is_value(FORM) {
             check_key::<FORM>(&self.out[start + 1..end], &mut self.has_type)?;
         }
         self.out.push(b':');
@@ -411,7 +465,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         value: &(impl Serialize + ?Sized),
     ) -> Result<Range<usize>, Unwritable> {
         let key = self.key(key)?;
-        write_value(value, self.out)?;
+        write_part::<FORM>(value, self.out)?;
         Ok(key)
     }
 
@@ -426,7 +480,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         for element in elements {
             if !as_natural(&element).is_some_and(|number| list.push(number)) {
                 list.drain(self.out);
-                write_value(&element, self.out)?;
+                write_part::<FORM>(&element, self.out)?;
                 self.out.push(b',');
             }
         }
@@ -493,7 +547,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         for element in elements {
             self.separate();
             let start = self.out.len();
-            write_value(&element, self.out)?;
+            write_part::<FORM>(&element, self.out)?;
             unsorted.push(start..self.out.len(), self.out.len());
         }
         Ok(())
@@ -503,17 +557,42 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     fn close(self) {
         self.out.extend_from_slice(self.end.as_bytes());
     }
+
+    /// Closes an object in which different keys can have the same text.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn close_map(self) -> Written {
+        if FORM == RECORD {
+            check_keys(&self.out[self.start..])?;
+        }
+        self.close();
+        Ok(())
+    }
+}
+
+/// Appends a string that is already JSON text.
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn write_text<const FORM: Form>(text: &(impl Serialize + ?Sized), out: &mut Vec<u8>) -> Written {
+    if const { FORM == RECORD } {
+        text.serialize(Writer::<RECORD_TEXT> { out })
+    } else {
+        text.serialize(Writer::<TEXT> { out })
+    }
 }
 
 /// Appends the field of a `RawValue`, whose text `serde_json` has checked, or of a `Number`.
-fn write_json_text<T: Serialize + ?Sized>(key: &str, value: &T, out: &mut Vec<u8>) -> Written {
+fn write_json_text<const FORM: Form>(
+    key: &str,
+    value: &(impl Serialize + ?Sized),
+    out: &mut Vec<u8>,
+) -> Written {
     let start = out.len();
-    value.serialize(Writer::<TEXT> { out })?;
+    write_text::<FORM>(value, out)?;
 
     let text = &out[start..];
     if key == RAW_VALUE || scalar_len(text) == Some(text.len()) {
         Ok(())
     } else {
+        out.truncate(start);
         Err(Unwritable::new("expected a number"))
     }
 }
@@ -522,7 +601,7 @@ fn write_json_text<T: Serialize + ?Sized>(key: &str, value: &T, out: &mut Vec<u8
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn check_key<const FORM: Form>(key: &[u8], has_type: &mut bool) -> Written {
     match key {
-        _ if FORM == VALUE => {}
+        _ if is_value(FORM) => {}
         b"type" if !*has_type => *has_type = true,
         b"type" | b"msg_id" | b"in_reply_to" => return Err(reserved()),
         _ => {}
@@ -564,6 +643,8 @@ pub(super) struct Map<'o, const FORM: Form> {
     object: Parts<'o, FORM>,
     /// The latest members, if they can come from a hash table.
     unsorted: Option<Box<Unsorted>>,
+    /// A struct with flattened fields has no length.
+    lacks_length: bool,
 }
 
 impl<const FORM: Form> Map<'_, FORM> {
@@ -585,7 +666,7 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
-        write_value(value, self.object.out)
+        write_part::<FORM>(value, self.object.out)
     }
 
     fn serialize_entry<K, V>(&mut self, key: &K, value: &V) -> Written
@@ -593,6 +674,9 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
         K: Serialize + ?Sized,
         V: Serialize + ?Sized,
     {
+        if const { FORM == RECORD } && self.lacks_length && is_flattened_key::<K>() {
+            check_flattened_key(key, self.object.out)?;
+        }
         if sorts_entries::<K>() {
             let key = self.object.member(key, value)?;
             self.unsorted.get_or_insert_default().push(key, self.object.out.len());
@@ -605,8 +689,7 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn end(mut self) -> Written {
         self.sort();
-        self.object.close();
-        Ok(())
+        self.object.close_map()
     }
 }
 
