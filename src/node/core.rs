@@ -37,7 +37,7 @@ pub(super) struct Core {
     pub(super) boundary: Boundary,
     /// When the input of this turn arrived, if it arrived before the turn.
     pub(super) arrived: Option<Instant>,
-    /// The clock for measurements. All other code uses `now`.
+    /// The clock for measurements, and for timers that become due in a long turn. All other code uses `now`.
     pub(super) clock: Option<Box<dyn Fn() -> Instant>>,
     pub(super) view: Rc<View>,
     /// The nodes of the cluster and the services, which this node can call.
@@ -83,7 +83,7 @@ impl Core {
             peers: Vec::new(),
             wheel: Wheel::new(),
             holds_timers: false,
-            overdue: Overdue::default(),
+            overdue: Overdue::new(),
             workers: Workers::new(seed),
             is_shut_down: false,
             has_run_handler: false,
@@ -145,6 +145,12 @@ impl Core {
             Some(read) => read(),
             None => self.now,
         }
+    }
+
+    /// Whether a timer is due, or has become due during this turn.
+    #[inline(never)]
+    pub(super) fn has_due_timer(&mut self) -> bool {
+        self.overdue.is_waiting() || (self.wheel.len() > 0 && self.wheel.has_expired(self.read_clock()))
     }
 
     /// Sets the node's id and peers, from the first `init`.

@@ -4,14 +4,13 @@ use serde_core::Deserialize;
 
 use super::config::Config;
 use super::context::Context;
-use super::dispatch::{run_ready_tasks, run_request};
+use super::dispatch::{run_ready_tasks, run_request, takes_next_line};
 use super::handler::{Handler, TryOnePass, unexpected_record};
 use super::request::Request;
 use super::running::HandlerBox;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
 use crate::wire::one_pass::{OnePass, UnreadLines};
-use crate::wire::out::HIGH_WATER;
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node.
 ///
@@ -172,7 +171,7 @@ fn try_one_pass<H: TypedHandler>(
                 )
             });
             run_ready_tasks(handler, cx);
-            if cx.out.len() < HIGH_WATER { OnePass::Handled } else { OnePass::OutputFull }
+            if takes_next_line(handler, cx) { OnePass::Handled } else { OnePass::OutputFull }
         },
     )
 }

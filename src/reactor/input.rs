@@ -99,7 +99,7 @@ impl Input {
         Ok(())
     }
 
-    /// Passes the lines to the node. Returns `false` if the output has reached its high-water mark first.
+    /// Passes the lines to the node. Returns `false` if the node has stopped before their end.
     #[inline(always)]
     pub(super) fn handle_lines<H: Handler>(
         &mut self,

@@ -13,7 +13,8 @@ pub(super) struct Output {
     stdout: Descriptor,
     pub(super) buffer: OutBuffer,
     state: State,
-    /// Whether the buffer has reached its high-water mark. Then input and timers wait until it falls to the low-water mark.
+    /// Whether the buffer has reached its high-water mark. Then input and timers wait until it falls to the low-water mark,
+    /// except for [overdue timeouts](crate::node::Node::handle_overdue).
     pub(super) is_full: bool,
 }
 

@@ -40,7 +40,7 @@ pub struct UnreadLines<'l, 'r> {
 pub enum OnePass {
     /// At least one line is handled: go on with the next one.
     Handled,
-    /// The same, but stop: the output has no room for further responses.
+    /// The same, but stop: the output has no room for further responses, or a timeout has to run.
     OutputFull,
     /// Parse the next line whole, and learn its template. One pass does not suit any line of its layout.
     ParseAndLearn,

@@ -223,11 +223,11 @@ fn a_timeout_runs_when_the_backlog_ends() {
 }
 
 #[test]
-fn endless_input_delays_a_timeout_by_two_seconds_and_no_other_timer() {
+fn endless_input_delays_a_timeout_by_three_seconds_and_no_other_timer() {
     let mut event_loop = EventLoop::new(&["call", "tick"]);
     event_loop.run_until(950);
-    (0..7_000).for_each(|_| event_loop.request("read"));
-    for (millis, expected) in [(1_051, (105, 0)), (3_000, (299, 0)), (3_001, (300, CALLS))] {
+    (0..10_000).for_each(|_| event_loop.request("read"));
+    for (millis, expected) in [(1_051, (105, 0)), (4_000, (399, 0)), (4_001, (400, CALLS))] {
         event_loop.run_until(millis);
         let Counts { ticks, timeouts, .. } = *event_loop.node.handler();
         assert!(event_loop.has_input());
@@ -279,9 +279,8 @@ fn a_task_that_is_always_ready_gets_eight_rounds_for_each_further_line() {
     assert_eq!(steps_in_turn(50), steps_in_turn(1) + 49 * 8);
 }
 
-/// The order of messages in saved plans depends on this number.
 #[test]
-fn in_a_simulation_a_task_that_is_behind_gets_one_round_for_each_further_line() {
+fn in_a_simulation_a_task_that_is_behind_gets_eight_rounds_for_each_further_line() {
     let mut cluster = TestCluster::of(["n1"]);
     cluster.start("n1", Counts::default());
     cluster.pause("n1");
@@ -292,7 +291,7 @@ fn in_a_simulation_a_task_that_is_behind_gets_one_round_for_each_further_line() 
     cluster.pass(Duration::from_millis(1));
 
     let steps: Vec<_> = cluster.said().filter_map(|said| said.body["steps"].as_u64()).collect();
-    assert_eq!(steps, [100, 101, 102]);
+    assert_eq!(steps, [100, 108, 116]);
     assert_eq!(cluster.node::<Counts>("n1").handler().steps, 500);
 }
 

@@ -11,7 +11,7 @@ use crate::node::executor::waiters::WaiterKey;
 use crate::node::output::fields::type_among;
 use crate::node::spare::CAPACITY_KEPT;
 use crate::node::timers::{TimerEvent, TimerId, no_earlier_than_next_tick};
-use crate::rpc::pending::{self, CallKey, PeerId, Retries};
+use crate::rpc::pending::{self, CallKey, PeerId, Pending, Retries};
 use crate::rpc::retry::Policy;
 use crate::time::Instant;
 use crate::timer::TimerKey;
@@ -22,6 +22,7 @@ use crate::wire::error::{ErrorCode, RpcError};
 const SHARED_SPAN_MAX: u64 = 1 << 16;
 
 /// What has reached its deadline.
+#[derive(Clone, Copy, Debug)]
 pub(in crate::node) enum Due {
     Attempt(CallKey),
     Timer(TimerId),
@@ -131,7 +132,7 @@ impl<H> Context<'_, H> {
     #[inline]
     pub(in crate::node) fn take_due(&mut self, now: Instant) -> Option<(Instant, Due)> {
         let wheel = &mut self.core.wheel;
-        let (deadline, timer) = self.core.overdue.first_due(now, wheel)?;
+        let (deadline, timer) = wheel.first_expired(now)?;
         let due = match wheel.get_mut(timer)? {
             &mut TimerEvent::Handler(id) => {
                 wheel.cancel(timer);
@@ -142,13 +143,7 @@ impl<H> Context<'_, H> {
                 Due::Sleep(waiter)
             }
             TimerEvent::Attempts { first, .. } => {
-                let calls = &mut self.continuations.calls;
-                let (msg_id, key) = (*first..*first + SHARED_SPAN_MAX)
-                    .find_map(|msg_id| {
-                        let (key, call, _) = calls.find(msg_id)?;
-                        (call.timer == timer).then_some((msg_id, key))
-                    })
-                    .expect("the timer has a pending attempt");
+                let (msg_id, key) = find_attempt(&mut self.continuations.calls, timer, *first);
                 *first = msg_id;
                 Due::Attempt(key)
             }
@@ -359,6 +354,21 @@ impl Core {
 /// Whether an error shows that the peer cannot handle requests.
 fn is_refusal(code: ErrorCode) -> bool {
     code == ErrorCode::TEMPORARILY_UNAVAILABLE || !code.is_definite()
+}
+
+/// Returns the first pending attempt of a timer from the `msg_id` `first` on: its `msg_id` and its call.
+#[inline]
+pub(in crate::node) fn find_attempt(
+    calls: &mut Pending<Recipient>,
+    timer: TimerKey,
+    first: u64,
+) -> (u64, CallKey) {
+    (first..first + SHARED_SPAN_MAX)
+        .find_map(|msg_id| {
+            let (key, call, _) = calls.find(msg_id)?;
+            (call.timer == timer).then_some((msg_id, key))
+        })
+        .expect("the timer has a pending attempt")
 }
 
 /// Warns once. The usual cause is a literal that sets `attempts`, and takes the deadline of `Policy::once`.

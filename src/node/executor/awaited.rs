@@ -40,6 +40,9 @@ pub(in crate::node) trait NewWork: Unpin {
 
 impl<H: 'static> Handle<H> {
     /// Waits at least this long. If the future is dropped, its timer is cancelled.
+    ///
+    /// The timers of one task run in the order of their deadlines. So behind a backlog, a sleep waits for the earlier
+    /// [timeouts](Self::timeout) of its task.
     pub async fn sleep(&self, delay: impl Into<Duration>) {
         Awaited::new(&*self.shared, delay.into()).await;
     }
@@ -153,7 +156,7 @@ impl<H> Context<'_, H> {
         let wake_up = tasks.shared.waiters.borrow_mut().complete(waiter, completion);
         match wake_up {
             Some(WakeUp::Task(index)) => tasks.woken.wake(index),
-            Some(WakeUp::Waker(waker)) => self.wake_other(waker),
+            Some(WakeUp::Waker(waker, _)) => self.wake_other(waker),
             None => {}
         }
     }

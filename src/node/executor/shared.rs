@@ -97,7 +97,7 @@ impl<H, C> Shared<H, C> {
     pub(super) fn wake_up(&self, waker: &Waker) -> WakeUp {
         match self.polled.get() {
             Some((index, address)) if address == waker.data() => WakeUp::Task(index),
-            _ => WakeUp::Waker(waker.clone()),
+            polled => WakeUp::Waker(waker.clone(), polled.map_or(usize::MAX, |(index, _)| index)),
         }
     }
 

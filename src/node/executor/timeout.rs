@@ -33,8 +33,8 @@ impl From<TimedOut> for RpcError {
 impl<H: 'static> Handle<H> {
     /// Waits for a future, at most for `limit`. At the limit the future is dropped, which cancels its calls and timers.
     ///
-    /// Like the timeout of a call, the limit waits for the input that had arrived by its deadline. So in a flood, the
-    /// future can still succeed after its limit.
+    /// Like the timeout of a call, the limit waits up to 3 s for the input that had arrived by its deadline. So in a flood, the
+    /// future can still succeed after its limit. A later sleep or timeout of the same task never precedes the limit.
     ///
     /// If the future is an `async` block that uses `?`, it has to name its error: `Ok::<_, RpcError>(value)`.
     ///

@@ -75,8 +75,8 @@ pub(in crate::node) enum Completion {
 pub(in crate::node) enum WakeUp {
     /// By the index of its task, which needs no atomic count and no lock.
     Task(usize),
-    /// By the waker of a combinator, such as `FuturesUnordered`.
-    Waker(Waker),
+    /// By the waker of a combinator, such as `FuturesUnordered`. The index of the task follows it.
+    Waker(Waker, usize),
 }
 
 /// The request of a call that is being built, or is queued.
@@ -114,6 +114,14 @@ impl Waiters {
     pub(in crate::node) fn set_work(&mut self, key: WaiterKey, started: Work) {
         if let Waiter::Waiting { work, .. } = &mut self.slab[key.0 as usize] {
             *work = Some(started);
+        }
+    }
+
+    /// The index of the task that waits, unless the future was dropped.
+    pub(in crate::node) fn task(&self, key: WaiterKey) -> Option<usize> {
+        match self.slab[key.0 as usize] {
+            Waiter::Waiting { wake_up: Some(WakeUp::Task(task) | WakeUp::Waker(_, task)), .. } => Some(task),
+            _ => None,
         }
     }
 

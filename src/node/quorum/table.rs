@@ -24,6 +24,16 @@ pub(in crate::node) enum Caller<C> {
     Waiter(WaiterKey),
 }
 
+impl<C> OpenQuorum<C> {
+    /// The waiter of a quorum call that is awaited.
+    pub(in crate::node) const fn waiter(&self) -> Option<WaiterKey> {
+        match self.caller {
+            Caller::Waiter(waiter) => Some(waiter),
+            Caller::Callback(_) => None,
+        }
+    }
+}
+
 impl<C> Quorums<C> {
     pub(in crate::node) const fn new() -> Self {
         Self { open: BurstSlab::new(), started: 0 }
