@@ -150,7 +150,7 @@ impl Core {
     /// Whether a timer is due, or has become due during this turn.
     #[inline(never)]
     pub(super) fn has_due_timer(&mut self) -> bool {
-        self.overdue.is_waiting() || (self.wheel.len() > 0 && self.wheel.has_expired(self.read_clock()))
+        self.overdue.is_waiting() || (!self.wheel.is_empty() && self.wheel.has_expired(self.read_clock()))
     }
 
     /// Sets the node's id and peers, from the first `init`.

@@ -84,7 +84,7 @@ async fn take_step(step: &str, node: &Handle<Steps>) -> Result {
         "timeout" => _ = node.call("n2", "ignore").await,
         "cancelled call" => _ = node.timeout(MOMENT, node.call("n2", "ignore")).await,
         "pending call" => {
-            _ = try_join_all(["ignore", "refuse"].map(|kind| node.call("n2", kind).into_future())).await?
+            _ = try_join_all(["ignore", "refuse"].map(|kind| node.call("n2", kind).into_future())).await?;
         }
         "queued call" => {
             let fail = async { Err::<(), _>(CallError::Unsent(RpcError::malformed("wrong"))) };
@@ -104,7 +104,7 @@ async fn take_step(step: &str, node: &Handle<Steps>) -> Result {
         }
         "or_code" => _ = read_missing(node).await.or_code(ErrorCode(20))?,
         "new error" => {
-            _ = read_missing(node).await.map_err(|error| RpcError::new(error.code(), "missing"))?
+            _ = read_missing(node).await.map_err(|error| RpcError::new(error.code(), "missing"))?;
         }
         "changed code" => {
             let mut error = RpcError::from(read_missing(node).await.unwrap_err());

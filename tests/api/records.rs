@@ -357,6 +357,7 @@ enum Tree {
     Single(f32),
     Bytes(CString),
     Nothing(Option<()>),
+    #[expect(clippy::option_option, reason = "JSON has one `null` for both levels")]
     Optional(Option<Option<Box<Tree>>>),
     Json(Option<serde_json::Value>),
     List(Vec<Tree>),

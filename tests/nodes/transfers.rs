@@ -5,7 +5,7 @@ use std::mem;
 use messenger::store::{BadRecord, parse_record};
 use messenger::{Answer, Context, Duration, Handler, Policy, Request, Result};
 
-pub struct Bank {
+pub(crate) struct Bank {
     balances: [i64; 2],
     is_changed: bool,
     panics_at_turn_end: bool,
@@ -13,7 +13,7 @@ pub struct Bank {
 }
 
 impl Bank {
-    pub const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self { balances: [100, 0], is_changed: false, panics_at_turn_end: false, panics_at_shutdown: false }
     }
 

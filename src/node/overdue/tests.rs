@@ -461,7 +461,7 @@ fn the_attempts_of_a_call_share_one_limit() {
 #[test]
 fn the_limit_holds_within_one_read_of_slow_requests() {
     for millis in [5, 20, 50] {
-        let end = end_of_wait("call", &[("slow", 0, millis); 800]);
+        let end = end_of_wait("call", &vec![("slow", 0, millis); 800]);
         assert!((3_200..=3_200 + 16 * millis).contains(&end), "requests of {millis} ms: {end} ms");
     }
 }
