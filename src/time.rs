@@ -165,6 +165,12 @@ impl Div<u32> for Duration {
 ///
 /// Options, faults, plans and suites all have this grammar.
 pub(crate) fn parse_time(text: &str) -> Option<Duration> {
+    // humantime can panic near 2^64 seconds, which take more digits than this.
+    const DIGITS_MAX: usize = 18;
+
+    if text.bytes().filter(u8::is_ascii_digit).count() > DIGITS_MAX {
+        return None;
+    }
     humantime::parse_duration(text).ok().and_then(within_a_day)
 }
 
@@ -207,7 +213,7 @@ mod tests {
                 "{text}"
             );
         }
-        for text in ["", "3", "s", "-3s", "3 parsecs", "86400.000001s", "1M"] {
+        for text in ["", "3", "s", "-3s", "3 parsecs", "86400.000001s", "1M", "18446744073709551615s1000ms"] {
             assert_eq!(parse_time(text), None, "{text}");
         }
     }

@@ -1,8 +1,8 @@
 //! Decides which files of a folder run as plans, and names the others.
 
 use std::collections::{HashMap, HashSet};
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -101,11 +101,21 @@ pub(super) fn is_plan(file: &Path) -> bool {
     }
     let text = match read_text(file, PLAN_MEBIBYTES_MAX) {
         Ok(text) => text,
-        // A wrong byte must not hide a saved failure.
-        Err(error) => return error.downcast::<EncodingError>().is_ok(),
+        // A wrong byte must not hide a saved failure, so only valid JSON without a workload is no plan.
+        Err(error) => {
+            return error.downcast::<EncodingError>().is_ok()
+                && fs::read(file).is_ok_and(|bytes| {
+                    let text = String::from_utf8_lossy(&bytes);
+                    serde_json::from_str::<&RawValue>(&text).is_err() || is_plan_text(&text)
+                });
+        }
     };
+    is_plan_text(&text)
+}
+
+fn is_plan_text(text: &str) -> bool {
     // The output of `--json` can have several values.
-    let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(&text));
+    let first = HashMap::<String, &RawValue>::deserialize(&mut serde_json::Deserializer::from_str(text));
     match first {
         // The results of `check` also name a workload.
         Ok(fields) if fields.contains_key("anomalies") => false,

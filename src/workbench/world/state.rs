@@ -581,6 +581,7 @@ pub(crate) const fn answer_within(timeout: Duration) -> Duration {
 
 impl Plan {
     /// Creates a plan that repeats a test.
+    #[doc(hidden)] // Only the feature `internals` exports `World`.
     pub fn of(world: &World) -> Self {
         Self { operations: Some(planned_operations(world).collect()), ..Self::without_operations(world) }
     }
