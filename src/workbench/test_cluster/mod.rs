@@ -72,10 +72,10 @@
 //! | --- | --- | --- |
 //! | slow handlers | A slow handler delays timers. | Handlers take no time. |
 //! | disk writes | The node stops until its records are on disk. | The node keeps running, but holds its outgoing messages until the write ends. |
-//! | full stdout | The node handles no input and no timers until its output is read. | The output is never full. |
+//! | full stdout | The node handles no input until its output is read. Timers wait too, but a timeout at most 3 s. | The output is never full. |
 //! | random numbers | Each start uses a random seed. | The test sets the seed. A `TestCluster` uses 0. |
-//! | after a pause | A timeout waits for all input that had arrived by its deadline. | A timeout waits for only one read. |
-//! | tasks that are still ready after 100 rounds | They get 8 rounds for each further line of the read. | They get one. Time stands still until they have caught up. |
+//! | after a pause | A timeout waits up to 3 s for all input that had arrived by its deadline. | A timeout waits for only one read. |
+//! | tasks that are still ready after 100 rounds | A timer can become due between their rounds. | Time stands still until they have caught up. |
 //! | shutdown | `on_shutdown` runs when stdin ends, or after a signal such as SIGTERM. | `on_shutdown` never runs. |
 //! | command-line options | Options such as `--max-line` and `--no-sort-tables` apply. | The defaults apply. |
 //! | `node.blocking` | The closure runs on another thread. | The closure runs at once, and its result arrives after a simulated delay. |
