@@ -6,7 +6,7 @@ use super::cluster::Cluster;
 use super::config::Config;
 use super::context::{Backlog, Context};
 use super::dispatch::{dispatch, recover, run_ready_tasks};
-use super::handler::{Handler, Input, TryOnePass};
+use super::handler::{Handler, Input, TryOnePass, unexpected_record};
 use super::request::Request;
 use super::running::{HandlerBox, Running};
 use crate::assertions::fail_test;
@@ -134,6 +134,10 @@ impl<H: Handler> Handler for AtInit<H> {
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
+        if self.new.is_none() {
+            // The constructor has panicked.
+            return Err(unexpected_record(record));
+        }
         self.records.push(record);
         Ok(())
     }

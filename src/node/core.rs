@@ -47,6 +47,8 @@ pub(super) struct Core {
     /// Whether the timers of a turn start with [`Node::start_timers`](super::Node::start_timers).
     pub(super) holds_timers: bool,
     pub(super) overdue: Overdue,
+    /// The earliest deadline of the sleeps and timers that this turn has started, counted from its start.
+    pub(super) first_held: Instant,
     pub(super) workers: Workers,
     pub(super) is_shut_down: bool,
     /// Whether code of the handler has run in this turn.
@@ -83,7 +85,8 @@ impl Core {
             peers: Vec::new(),
             wheel: Wheel::new(),
             holds_timers: false,
-            overdue: Overdue::new(),
+            first_held: Instant::END,
+            overdue: Overdue::default(),
             workers: Workers::new(seed),
             is_shut_down: false,
             has_run_handler: false,
@@ -108,6 +111,7 @@ impl Core {
     /// Starts the new timers of a turn that ends at `end`, unless its output waits for a commit.
     #[inline(always)]
     pub(super) fn release_timers(&mut self, end: Instant) {
+        self.first_held = Instant::END;
         if self.waits_for_log() {
             self.log.hold_new_timers(self.now, &mut self.wheel);
         } else {
@@ -147,10 +151,14 @@ impl Core {
         }
     }
 
-    /// Whether a timer is due, or has become due during this turn.
+    /// Whether a timer is due, or has become due during this turn. A new timer counts, although it waits for the turn's end.
     #[inline(never)]
     pub(super) fn has_due_timer(&mut self) -> bool {
-        self.overdue.is_waiting() || (!self.wheel.is_empty() && self.wheel.has_expired(self.read_clock()))
+        if self.wheel.is_empty() {
+            return false;
+        }
+        let now = self.read_clock();
+        self.overdue.is_waiting() || self.first_held <= now || self.wheel.has_expired(now)
     }
 
     /// Sets the node's id and peers, from the first `init`.

@@ -33,6 +33,10 @@ pub(super) struct TurnLog {
     pub(super) lacks_folder: bool,
     /// The text of the first panic.
     panic: Option<String>,
+    /// Whether the node has panicked since [`take_new_panic`](Self::take_new_panic).
+    has_new_panic: bool,
+    /// The error of the last record, if that record was refused.
+    pub(super) refusal: Option<Box<str>>,
     halt: Option<Box<Halt>>,
 }
 
@@ -68,6 +72,7 @@ impl TurnLog {
     #[inline]
     pub(super) fn records(&mut self) -> &mut Records {
         self.note_use();
+        self.refusal = None;
         if self.lacks_folder {
             self.halt.get_or_insert_with(|| Box::new(Halt::NoFolder));
         }
@@ -88,8 +93,23 @@ impl TurnLog {
     #[cold]
     pub(super) fn note_panic(&mut self, text: &str) {
         self.panic.get_or_insert_with(|| text.to_owned());
+        self.has_new_panic = true;
         if self.is_used {
             self.halt_after_panic();
+        }
+    }
+
+    /// Whether the node has panicked since the last call.
+    #[inline(always)]
+    pub(super) fn take_new_panic(&mut self) -> bool {
+        self.has_new_panic && mem::take(&mut self.has_new_panic)
+    }
+
+    /// Halts the node if its last record was refused.
+    #[cold]
+    pub(super) fn halt_after_refusal(&mut self) {
+        if let Some(text) = self.refusal.take() {
+            self.halt.get_or_insert_with(|| Box::new(Halt::RefusedRecord(text.into())));
         }
     }
 

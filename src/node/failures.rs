@@ -105,7 +105,14 @@ impl Core {
         if is_first {
             log_failure(Level::Error, format_args!("{}", Halt::NoFolder));
         }
-        Err(RpcError::new(ErrorCode::CRASH, Halt::NoFolder.to_string()))
+        Err(self.refuse_record(Halt::NoFolder.to_string()))
+    }
+
+    /// Returns the error for a record that is not stored.
+    #[cold]
+    pub(super) fn refuse_record(&mut self, text: String) -> RpcError {
+        self.log.refusal = Some(text.as_str().into());
+        RpcError::new(ErrorCode::CRASH, text)
     }
 
     /// Sends the client the text of a handler's panic.
@@ -125,14 +132,16 @@ impl Core {
             return;
         };
 
+        self.writer.effects.add_tasks(self.writer.effects.current);
         if request.is_answered() {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
-            match self.writer.open.take_abandoned(request.src(), msg_id.as_str()) {
-                Some(deferred) => self.answer_error(deferred, error, out),
-                None => log_failure(
-                    Level::Error,
-                    format_args!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
-                ),
+            if let Some(deferred) = self.writer.open.take_abandoned(request.src(), msg_id.as_str()) {
+                return self.answer_error(deferred, error, out);
+            }
+            let text = format_args!("line {line}: the handler of {kind:?} failed after its reply: {error}");
+            log_failure(Level::Error, text);
+            if self.log.refusal.as_deref().is_some_and(|refusal| error.text.contains(refusal)) {
+                self.log.halt_after_refusal();
             }
             return;
         }

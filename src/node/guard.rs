@@ -6,8 +6,8 @@ use super::context::Context;
 
 /// Runs code of the handler. If the code panics, counts the panic and returns its text. The panic hook logs the panic.
 ///
-/// A panic can leave the handler's state inconsistent, so a node that uses its log halts. The core's state is consistent whenever code of the handler runs,
-/// and an unfinished message is never sent.
+/// A panic can leave the handler's state inconsistent, so a node that uses its log halts. The core's state is consistent
+/// whenever code of the handler runs, and an unfinished message is never sent.
 #[inline(always)]
 pub(super) fn guard<H, T>(
     cx: &mut Context<'_, H>,

@@ -12,7 +12,7 @@ use crate::time::{Duration, Instant};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct BreakerConfig {
     /// Number of consecutive failed calls that open the breaker. A call fails if it ends with a timeout, with error 11 or
-    /// with an indeterminate error.
+    /// with an indeterminate error, or if it is cancelled after a retry.
     pub failures: u32,
     /// Time that the breaker stays open. A random time of up to half of this is added, so that not all nodes send again at
     /// the same time.
@@ -70,6 +70,10 @@ impl Breaker {
             }
         }
         true
+    }
+
+    pub(crate) const fn is_closed(&self) -> bool {
+        matches!(self.state, State::Closed { .. })
     }
 
     pub(crate) fn succeeded(&mut self) {

@@ -1,7 +1,8 @@
-//! Counts the possible effects of each open request, so that an error promises no effect only if there is none.
+//! Counts the possible effects of each open request, for the code of its error.
 //!
 //! An effect is a record, a one-way message, or a call that is no read of a service. A call counts from the moment at which
-//! it is sent, until it fails with a definite error.
+//! it is sent, until it fails with a definite error. A background task can still send after its request has failed, so it
+//! counts while it runs.
 //!
 //! All code runs for an [`Origin`]: a handler for its request, and a task, closure, callback or one-shot timer for the origin
 //! of the code that has started it.
@@ -47,7 +48,9 @@ struct Slot {
     serial: u32,
     /// In a vacant slot, the next one.
     next_vacant: u32,
-    count: u64,
+    count: u32,
+    /// Number of background tasks that run.
+    tasks: u32,
 }
 
 impl Effects {
@@ -61,9 +64,7 @@ impl Effects {
     pub(crate) fn start_request(&mut self) {
         self.handled.serial = self.handled.serial.wrapping_add(1);
         self.current = self.handled;
-        let slot = &mut self.slots[self.handled.slot as usize];
-        slot.serial = self.handled.serial;
-        slot.count = 0;
+        self.slots[self.handled.slot as usize] = Slot { serial: self.handled.serial, ..Slot::default() };
     }
 
     /// Keeps the effects of the request in the handler until [`release`](Self::release), and returns its origin.
@@ -107,21 +108,44 @@ impl Effects {
 
     #[inline(always)]
     pub(crate) fn add_for(&mut self, origin: Origin) {
-        if let Some(count) = self.count(origin) {
-            *count += 1;
+        if let Some(slot) = self.slot(origin) {
+            slot.count = slot.count.saturating_add(1);
         }
     }
 
     /// Removes the effect of a call that has failed with a definite error.
     pub(crate) fn retract(&mut self, origin: Origin) {
-        if let Some(count) = self.count(origin) {
-            *count = count.saturating_sub(1);
+        if let Some(slot) = self.slot(origin) {
+            slot.count = slot.count.saturating_sub(1);
         }
     }
 
-    /// Returns the error that replaces this one in the response to a request, if its code would be a false promise.
+    #[inline]
+    pub(crate) fn start_task(&mut self, origin: Origin) {
+        if let Some(slot) = self.slot(origin) {
+            slot.tasks += 1;
+        }
+    }
+
+    #[inline]
+    pub(crate) fn end_task(&mut self, origin: Origin) {
+        if let Some(slot) = self.slot(origin) {
+            slot.tasks = slot.tasks.saturating_sub(1);
+        }
+    }
+
+    /// Counts the running tasks of a request as effects, because the code that has started them fails.
+    ///
+    /// The response to a deferred request can come from such a task, so it does not count them.
+    pub(crate) fn add_tasks(&mut self, origin: Origin) {
+        if let Some(slot) = self.slot(origin) {
+            slot.count = slot.count.saturating_add(slot.tasks);
+        }
+    }
+
+    /// Returns the error for the response to a request, if `error` would make a false promise.
     pub(crate) fn replace_error(&mut self, origin: Origin, error: &RpcError) -> Option<RpcError> {
-        let has_effect = *self.count(origin)? > u64::from(error.is_counted_as_effect);
+        let has_effect = self.slot(origin)?.count > u32::from(error.is_counted_as_effect);
         (has_effect && error.has_inherited_promise()).then(|| {
             RpcError::new(
                 ErrorCode::TIMEOUT,
@@ -131,9 +155,8 @@ impl Effects {
     }
 
     #[inline(always)]
-    fn count(&mut self, origin: Origin) -> Option<&mut u64> {
-        let slot = self.slots.get_mut(origin.slot as usize)?;
-        (slot.serial == origin.serial).then_some(&mut slot.count)
+    fn slot(&mut self, origin: Origin) -> Option<&mut Slot> {
+        self.slots.get_mut(origin.slot as usize).filter(|slot| slot.serial == origin.serial)
     }
 }
 
@@ -163,6 +186,6 @@ mod tests {
         assert_eq!(effects.slots.capacity(), 1);
 
         effects.start_request();
-        assert!(origins.iter().all(|&origin| effects.count(origin).is_none()));
+        assert!(origins.iter().all(|&origin| effects.slot(origin).is_none()));
     }
 }

@@ -10,6 +10,8 @@ pub enum Halt {
     Panic(String),
     /// The node has persisted a record, but has no data folder, and memory was not chosen.
     NoFolder,
+    /// A record was refused with this text, and a response of its turn can depend on it.
+    RefusedRecord(String),
 }
 
 impl fmt::Display for Halt {
@@ -20,6 +22,9 @@ impl fmt::Display for Halt {
                 "the node halts, because its state after a panic must not become durable. A restart recovers the \
                  last commit. The panic: {text}"
             ),
+            Self::RefusedRecord(text) => {
+                write!(f, "the node halts, because its responses would acknowledge what is not stored: {text}")
+            }
             Self::NoFolder => f.write_str(
                 "no data folder for a record: set MESSENGER_DATA to a folder, or set MESSENGER_DATA=:memory: to \
                  lose the records at the exit",

@@ -4,8 +4,9 @@
 //! | --- | --- |
 //! | 1 | each record by its number, after a checksum of four bytes |
 //! | 2 | each [block](super::blocks) by its number, with a checksum |
+//! | 3 | the same. A record of JSON can mark its keys that are no strings, which a program for version 2 would merge |
 //!
-//! Numbers start at 0 and have no gaps, so a missing part is detected. Both versions use one name with other types, so a
+//! Numbers start at 0 and have no gaps, so a missing part is detected. Versions 1 and 2 use one name with other types, so a
 //! program for version 1 refuses a newer log and does not take it for an empty one.
 
 use redb::{
@@ -18,7 +19,7 @@ use super::error::LogError;
 use super::record::Records;
 
 /// The version that this program writes.
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
 
 /// The version of the log's format. A log without this table has version 1.
 pub(super) const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
@@ -35,24 +36,28 @@ pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), LogE
     let transaction = database.begin_read()?;
     match version(&transaction)? {
         1 => read_version_1(&transaction, take),
-        VERSION => read_blocks(&transaction, take),
+        2..=VERSION => read_blocks(&transaction, take),
         newer if newer > VERSION => Err(LogError::newer("its log", newer, VERSION)),
         other => Err(LogError::Io(
-            format!("unknown format: found version {other}, expected 1 or {VERSION}").into(),
+            format!("unknown format: found version {other}, expected 1 to {VERSION}").into(),
         )),
     }
 }
 
-/// Rewrites a log of an earlier version, in one transaction. Returns the length of the log in bytes.
+/// Converts a log of an earlier version, in one transaction. Returns the length of the log in bytes.
 pub(super) fn migrate(database: &Database) -> Result<u64, LogError> {
-    let transaction = database.begin_read()?;
-    if version(&transaction)? == VERSION {
-        let blocks = transaction.open_table(BLOCKS)?;
+    let found = version(&database.begin_read()?)?;
+    if found == 2 {
+        let transaction = database.begin_write()?;
+        transaction.open_table(FORMAT)?.insert((), VERSION)?;
+        transaction.commit()?;
+    }
+    if (2..=VERSION).contains(&found) {
+        let blocks = database.begin_read()?.open_table(BLOCKS)?;
         let Some((number, sealed)) = blocks.last()? else { return Ok(0) };
         let (_checksum, block) = sealed.value();
         return Ok(length(number.value(), block));
     }
-    drop(transaction);
 
     let mut records = Records::default();
     read(database, &mut |record| {

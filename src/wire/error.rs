@@ -83,11 +83,12 @@ impl fmt::Debug for ErrorCode {
 ///
 /// A [definite](ErrorCode::is_definite) code promises that the request had no effect. But the code that `?` or `into` takes from
 /// a failed call, or from a wrong field, describes only that step. So the client gets code 0 instead, if the request's code
-/// has persisted a record, or has sent a one-way message or a call. A read of a service does not count, and neither does a call
-/// that has failed with a definite error. The field [`code`](Self::code) always has the original code.
+/// has persisted a record, has sent a one-way message or a call, or leaves a task running. A read of a service does not count,
+/// and neither does a call that has failed with a definite error. The field [`code`](Self::code) always has the original code.
 ///
 /// The request's code is its handler, and the tasks, callbacks and one-shot timers that this code starts. A change of the
-/// handler's state does not count, and neither does what other code sends for the request, such as a periodic timer.
+/// handler's state does not count, and neither does what other code sends for the request, such as a periodic timer. A one-shot
+/// timer counts only from the moment at which it sends.
 ///
 /// A code that you choose, with [`new`](Self::new) or [`or_code`](OrCode::or_code), always reaches the client.
 #[derive(Clone)]
@@ -98,7 +99,7 @@ pub struct RpcError {
     pub text: Cow<'static, str>,
     /// The code that the error has taken from one step of a request. If `code` differs, the program has chosen that.
     inherited_code: Option<u8>,
-    /// Whether the failed call itself counts as an effect. Its code is definite only if the program declares it a read.
+    /// Whether the failed call is among the counted effects. It is none after [`CallError::of_read`](crate::CallError::of_read).
     pub(crate) is_counted_as_effect: bool,
 }
 

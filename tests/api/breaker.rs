@@ -96,3 +96,14 @@ fn the_response_to_a_failed_call_does_not_close_it() {
     cluster.reply(&failed, json!({"type": "ask_ok"}));
     assert!(!is_closed(&mut cluster));
 }
+
+#[test]
+fn a_call_that_is_cancelled_after_a_retry_counts_as_failed() {
+    for (millis, stays_closed) in [(50, true), (150, false)] {
+        let mut cluster = start();
+        let calls = request(&mut cluster, "quorum");
+        cluster.pass_ms(millis);
+        cluster.reply(&calls[1], json!({"type": "ask_ok"}));
+        assert_eq!(is_closed(&mut cluster), stays_closed);
+    }
+}

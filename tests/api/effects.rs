@@ -1,7 +1,7 @@
 //! After a possible effect of a request, `?` gives its client no definite code.
 
 use futures_util::future::{try_join, try_join_all};
-use messenger::kv::{Kv, Lin, timestamp};
+use messenger::kv::{Kv, Lin, Service, timestamp};
 use messenger::node::Config;
 use messenger::workbench::TestCluster;
 use messenger::{
@@ -13,6 +13,12 @@ use serde_json::json;
 use crate::one_node::{OneNode as _, n1};
 
 const MOMENT: Duration = Duration::from_millis(10);
+
+struct Own;
+
+impl Service for Own {
+    const NAME: &'static str = "n2";
+}
 
 /// Takes the step that the type of a request names. Then it reads a missing key.
 struct Steps;
@@ -30,6 +36,18 @@ impl Handler for Steps {
             "unsent call after a message" => {
                 cx.message("n2", "write").send()?;
                 cx.call("n9", "write").forget()?;
+            }
+            "unsent call after a spawn" => {
+                cx.spawn(write)?;
+                cx.call("n9", "write").forget()?;
+            }
+            "response of a task" => {
+                let later = cx.defer(request);
+                return cx.spawn(async |node| {
+                    let error = read_missing(&node).await.unwrap_err().into();
+                    node.with(move |_, cx| cx.answer_error(later, &error)).await;
+                    Ok(())
+                });
             }
             "callback after a read" => return call_twice("read", request, cx),
             "callback after a write" => return call_twice("write", request, cx),
@@ -97,6 +115,16 @@ async fn take_step(step: &str, node: &Handle<Steps>) -> Result {
         "message in a closure" => node.with(|_, cx| cx.broadcast("write").send()).await?,
         "record in a closure" => node.with(|_, cx| cx.snapshot_with(&1)).await?,
         "task of a task" => node.spawn(write)?,
+        "sleeping task" => node.spawn(async |node| {
+            node.sleep(MOMENT * 10).await;
+            write(node).await
+        })?,
+        "ended task" => node.spawn(async |_| Ok(()))?,
+        "queued task" => {
+            node.spawn(write)?;
+            return Err(CallError::Unsent(RpcError::malformed("wrong")).into());
+        }
+        "read of an own service" => _ = Kv::<Own, _>::new(node).read::<i64>("key").await?,
         "wrong field" => _ = node.call("lin-kv", "read").await?.body().integer("none")?,
         "default" => {
             assert_eq!(kv.read_or("missing", 7).await?, 7);
@@ -179,6 +207,9 @@ fn each_possible_effect_makes_a_later_error_indeterminate() {
         "forgotten call",
         "task of the handler",
         "task of a task",
+        "sleeping task",
+        "queued task",
+        "unsent call after a spawn",
         "timer",
         "callback after a write",
     ];
@@ -189,6 +220,7 @@ fn each_possible_effect_makes_a_later_error_indeterminate() {
 fn reads_and_definite_failures_have_no_effect() {
     let steps = ["nothing", "read", "typed read", "timestamp", "refused try_cas", "refused forgotten call"];
     assert_codes(&steps.map(|step| (step, 20)));
+    assert_codes(&["ended task", "response of a task", "read of an own service"].map(|step| (step, 20)));
     assert_codes(&[
         ("refused quorum", 22),
         ("unsent call", 1),

@@ -286,6 +286,13 @@ enum Either<A, B> {
     Second(B),
 }
 
+/// serde can take the keys 0 and 1 for its fields.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Pair {
+    key: u64,
+    value: u64,
+}
+
 #[test]
 fn a_refusal_names_the_place_and_the_cause() {
     #[derive(Serialize)]
@@ -296,8 +303,7 @@ fn a_refusal_names_the_place_and_the_cause() {
     let best = |float: f32| BTreeMap::from([("best", [0.0, float])]);
     let some_null = "expected a value other than null inside `Some`, found null, which is read as `None`";
     let null_key = "the key of a map: expected a string, a number, true or false, found null";
-    let flattened_key =
-        "the key of a flattened map: expected a string or an integer of 64 bits, not negative, found -1";
+    let flattened_key = "the key of a flattened map: expected a string, found 5";
     let twice = |key| format!("expected each key once, found \"{key}\" twice");
     for (result, path, cause) in [
         (try_persist(f64::INFINITY), "", "expected a finite number, found inf"),
@@ -310,7 +316,7 @@ fn a_refusal_names_the_place_and_the_cause() {
         (try_persist([BTreeMap::from([(Key::Nothing, 1)])]), "[0]", null_key),
         (try_persist([BTreeMap::from([(raw("1"), 1), (raw("null"), 1)])]), "[0]", null_key),
         (try_persist([WithRest { own: 1, rest: BTreeMap::from([("own", 2)]) }]), "[0]", &twice("own")),
-        (try_persist(WithRest { own: 1, rest: BTreeMap::from([(-1, 2)]) }), "", flattened_key),
+        (try_persist(WithRest { own: 1, rest: BTreeMap::from([(5, 2)]) }), "", flattened_key),
         (try_persist(WithTag::Inner(BTreeMap::from([("type", 2)]))), "", &twice("type")),
         (try_persist([WithTag::Inner(Typed { r#type: 2 })]), "[0]", &twice("type")),
     ] {
@@ -332,7 +338,8 @@ fn a_key_keeps_its_type() {
 
     let numbers = BTreeMap::from([(5_u64, 1_u8), (u64::MAX, 2)]);
     check_round_trip(WithTag::Inner(numbers.clone()));
-    check_round_trip(WithRest { own: 1, rest: numbers.clone() });
+    check_round_trip(WithRest { own: 1, rest: BTreeMap::from([("numbers".to_owned(), numbers.clone())]) });
+    check_round_trip(Either::<Pair, _>::Second(BTreeMap::from([(0_u64, 10_u64), (1, 20)])));
     check_round_trip(Either::<BTreeMap<String, u8>, _>::Second(numbers));
 }
 
@@ -345,8 +352,10 @@ fn a_record_with_integer_keys_is_plain_json() {
 
 #[test]
 fn a_type_can_read_its_integer_keys_as_strings() {
-    let record = record_of(WithTag::Inner(BTreeMap::from([(5, 1)])));
-    assert_eq!(parse_record(record.as_bytes()), Ok(WithTag::Inner(BTreeMap::from([("5".to_owned(), 1)]))));
+    let exact = BTreeMap::from([(raw("5"), 1)]);
+    let record = record_of((WithTag::Inner(BTreeMap::from([(5, 1)])), exact.clone()));
+    let expected = (WithTag::Inner(BTreeMap::from([("5".to_owned(), 1)])), exact);
+    assert_eq!(parse_record(record.as_bytes()), Ok(expected));
 }
 
 /// A value that serde can buffer.

@@ -4,7 +4,6 @@ use messenger::kv::{Kv, Lin};
 use messenger::node::Config;
 use messenger::nodes::course::Messenger;
 use messenger::nodes::lin_kv::LinKv;
-use messenger::rpc::breaker::BreakerConfig;
 use messenger::workbench::TestCluster;
 use messenger::{Answer, Duration, Handler, Policy, RetryOn, handler_fn};
 use serde_json::{Value, json};
@@ -118,20 +117,14 @@ fn a_duplicate_refusal_does_not_repeat_an_attempt_that_timed_out() {
 }
 
 #[test]
-fn a_deadline_or_a_breaker_does_not_make_a_call_definite() {
-    let many = Policy::repeat(9, WAIT);
-    let breaker = BreakerConfig { failures: 1, ..BreakerConfig::default() };
-    for mut cluster in [
-        calling(Policy { deadline: Duration::from_millis(150), ..many }),
-        calling_with(TWICE, Config { breaker: Some(breaker), ..Config::default() }),
-    ] {
-        cluster.pass(WAIT);
-        cluster.receive("n2", error(2, 11));
+fn a_deadline_does_not_make_a_call_definite() {
+    let mut cluster = calling(Policy { deadline: Duration::from_millis(150), ..Policy::repeat(9, WAIT) });
+    cluster.pass(WAIT);
+    cluster.receive("n2", error(2, 11));
 
-        let response = response(&mut cluster);
-        assert_eq!(response["code"], 0);
-        assert!(response["text"].as_str().unwrap().starts_with("one of 2 attempts"), "{response}");
-    }
+    let response = response(&mut cluster);
+    assert_eq!(response["code"], 0);
+    assert!(response["text"].as_str().unwrap().starts_with("one of 2 attempts"), "{response}");
 }
 
 #[test]

@@ -5,16 +5,24 @@ use std::mem;
 use messenger::store::{BadRecord, parse_record};
 use messenger::{Answer, Context, Duration, Handler, Policy, Request, Result};
 
+#[expect(clippy::struct_excessive_bools, reason = "each one plants a fault")]
 pub(crate) struct Bank {
     balances: [i64; 2],
     is_changed: bool,
     panics_at_turn_end: bool,
     panics_at_shutdown: bool,
+    is_refused_at_turn_end: bool,
 }
 
 impl Bank {
     pub(crate) const fn new() -> Self {
-        Self { balances: [100, 0], is_changed: false, panics_at_turn_end: false, panics_at_shutdown: false }
+        Self {
+            balances: [100, 0],
+            is_changed: false,
+            panics_at_turn_end: false,
+            panics_at_shutdown: false,
+            is_refused_at_turn_end: false,
+        }
     }
 
     const fn withdraw(&mut self) {
@@ -49,6 +57,15 @@ impl Bank {
             "command" => cx.remote().run(|this, _| this.withdraw_and_panic()).unwrap(),
             "turn_end" => {
                 self.panics_at_turn_end = true;
+                cx.reply(request, "transfer_ok").send()?;
+            }
+            "early" => panic!("no such account"),
+            "refusal after the response" => {
+                cx.reply(request, "transfer_ok").send()?;
+                cx.snapshot_with(&f64::INFINITY)?;
+            }
+            "refusal at the turn's end" => {
+                self.is_refused_at_turn_end = true;
                 cx.reply(request, "transfer_ok").send()?;
             }
             "shutdown" => self.panics_at_shutdown = true,
@@ -90,6 +107,9 @@ impl Handler for Bank {
         }
         if mem::take(&mut self.is_changed) {
             cx.snapshot_with(&self.balances).expect("numbers are JSON");
+        }
+        if self.is_refused_at_turn_end {
+            _ = cx.snapshot_with(&f64::INFINITY);
         }
     }
 

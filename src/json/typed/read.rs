@@ -36,14 +36,23 @@ pub(super) struct Source<'de, 't> {
     pub(super) superseded: &'t [usize],
     /// With `Some`, a float reads `null` as NaN, and every type reads the nulls at these sorted addresses as NaN.
     pub(super) nans: Option<&'t [usize]>,
-    /// Whether a key with a [`KEY_MARK`] is read without its quotes.
-    pub(super) has_marks: bool,
+    pub(super) marks: Marks,
+}
+
+/// Which types read a key with a [`KEY_MARK`] without its quotes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Marks {
+    Ignored,
+    /// Those that copy its text, such as [`Value`].
+    ForText,
+    /// Also those that accept any value, such as serde's buffer.
+    ForAny,
 }
 
 impl<'de> Source<'de, '_> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) const fn new(text: Text<'de>) -> Self {
-        Self { text, superseded: &[], nans: None, has_marks: false }
+        Self { text, superseded: &[], nans: None, marks: Marks::Ignored }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -95,7 +104,17 @@ impl<'de, 't> Reader<'de, 't> {
     /// The range between the quotes, if this is a key of a record that was written as a number, `true` or `false`.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn marked_key(self) -> Option<Range<usize>> {
-        if self.source.has_marks { self.scalar_before_mark() } else { None }
+        if self.source.marks == Marks::Ignored { None } else { self.scalar_before_mark() }
+    }
+
+    /// Reads a marked key. serde would take a `u64` for the index of a field or variant, but refuses an `i64` there.
+    #[cold]
+    fn visit_marked_key<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let inside = self.tree.root.inside();
+        match self.source.text.line[inside.clone()].parse() {
+            Ok(number @ 0..) if self.source.bytes()[inside.start] != b'-' => visitor.visit_i64(number),
+            _ => self.visit_scalar(inside, visitor),
+        }
     }
 
     #[cold]
@@ -310,7 +329,9 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.locate(match self.tag() {
-            Tag::Key if self.marked_key().is_some() => self.visit_scalar(self.tree.root.inside(), visitor),
+            Tag::Key if self.source.marks == Marks::ForAny && self.marked_key().is_some() => {
+                self.visit_marked_key(visitor)
+            }
             Tag::Key | Tag::String => self.visit_string(visitor),
             Tag::Natural => self.visit_natural(visitor),
             Tag::Negative | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
@@ -374,10 +395,6 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     /// Reads a name. Refuses a number, which code derived by serde would accept.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        // A struct with `flatten` keeps its unknown keys. Any other struct reads a key into one byte, and needs no test.
-        if size_of::<V::Value>() > 1 && self.marked_key().is_some() {
-            return self.deserialize_any(visitor);
-        }
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
             _ => Err(Error::expected("a string")),

@@ -20,6 +20,7 @@ use super::type_names::{buffers, is_buffer};
 use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
 use crate::json::tape::Tree;
 use crate::json::text::Text;
+use crate::json::value::Value;
 
 #[derive(Clone, Copy)]
 pub(super) struct BodyReader<'de, 't> {
@@ -85,9 +86,12 @@ impl<'de> BodyReader<'de, '_> {
         known(shape, self.kind).unwrap_or_else(|| (self.probe)(self, shape))
     }
 
-    /// The order of the keys does not change the hash.
+    /// Hashes the keys, each with the kind of its value. Their order does not change the hash.
     fn hash_of_keys(self) -> u64 {
-        let keys = self.members.iter().map(|(key, _)| &self.source.text.line.as_bytes()[key.range()]);
+        let text = self.source.text;
+        let keys = self.members.iter().map(|(key, value)| {
+            (&text.line.as_bytes()[key.range()], Value::at(text, value.root).kind() as u8)
+        });
         keys.fold(0, |sum, key| FixedState::default().hash_one(key).wrapping_add(sum))
     }
 

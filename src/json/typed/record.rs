@@ -7,7 +7,7 @@
 //! | a float that is not finite | refused |
 //! | `Some` around a value that is written as `null` | refused |
 //! | two equal keys in an object | refused |
-//! | a key of a flattened map that is neither a string nor a `u64` | refused |
+//! | a key of a flattened map that is no string | refused |
 //! | any other key that is a number, `true` or `false` | has quotes, and a [mark](KEY_MARK) |
 //!
 //! The last kind cannot be refused. `Serialize` does not show whether its type will request a number from the reader, as `u64`
@@ -18,8 +18,7 @@ use std::iter;
 use serde_core::{Deserialize, Serialize};
 
 use super::locate::{explain, path_of_end};
-use super::probe::as_natural;
-use super::read::{Reader, Source};
+use super::read::{Marks, Reader, Source};
 use super::write::{RECORD, Unwritable, Writer, Written, write_value};
 use crate::json::error::SchemaError;
 use crate::json::parser::with_parser;
@@ -44,22 +43,24 @@ pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>)
 /// # Errors
 /// If the record does not fit the type. The error has the path of the wrong value.
 pub(crate) fn read_record<'a, T: Deserialize<'a>>(record: Value<'a>) -> Result<T, SchemaError> {
-    match read_with_marks(record) {
-        Some(Ok(value)) => Ok(value),
-        // Some types write integer keys, and parse them from strings. They need the keys without their marks.
-        Some(Err(error)) => record.parse_with_nans("record").map_err(|_| error),
-        None => record.parse_with_nans("record"),
+    if memchr::memmem::find(record.raw().as_bytes(), &[b'"', KEY_MARK, b':']).is_none() {
+        return record.parse_with_nans("record");
     }
+    // Inside serde's buffer, some types write integer keys, and parse them from strings.
+    read_with_marks(record, Marks::ForAny)
+        .or_else(|error| read_with_marks(record, Marks::ForText).map_err(|_| error))
+        // `persist` accepts any JSON, which can have such a newline by chance.
+        .or_else(|error| record.parse_with_nans("record").map_err(|_| error))
 }
 
-/// Returns `None` if the record has no marks.
-fn read_with_marks<'a, T: Deserialize<'a>>(record: Value<'a>) -> Option<Result<T, SchemaError>> {
-    memchr::memmem::find(record.raw().as_bytes(), &[b'"', KEY_MARK, b':'])?;
-
+fn read_with_marks<'a, T: Deserialize<'a>>(record: Value<'a>, marks: Marks) -> Result<T, SchemaError> {
     let text = Text { line: record.raw(), escapes: record.escapes };
-    let source = Source { has_marks: true, ..Source::new(text) };
-    let result = with_parser(|parser| Some(T::deserialize(Reader::new(&source, &parser.tree(text).ok()?))))?;
-    Some(result.map_err(|error| explain(text.line, "record", None, *error.0)))
+    let source = Source { marks, ..Source::new(text) };
+    with_parser(|parser| {
+        let tree = parser.tree(text).expect("a value with a key is a checked array or object");
+        T::deserialize(Reader::new(&source, &tree))
+            .map_err(|error| explain(text.line, "record", None, *error.0))
+    })
 }
 
 #[cold]
@@ -96,9 +97,8 @@ pub(super) fn check_flattened_key(key: &(impl Serialize + ?Sized), out: &mut Vec
     let start = out.len();
     let checked = write_value(key, out).and_then(|()| match &out[start..] {
         [b'"', ..] => Ok(()),
-        _ if as_natural(key).is_some() => Ok(()),
         found => Err(Unwritable::new(format!(
-            "the key of a flattened map: expected a string or an integer of 64 bits, not negative, found {}",
+            "the key of a flattened map: expected a string, found {}",
             excerpt(&String::from_utf8_lossy(found))
         ))),
     });

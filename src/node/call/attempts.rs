@@ -64,7 +64,7 @@ impl<H> Context<'_, H> {
         let key = calls.next_key(msg_id);
         let timer = core.start_timeout(due, msg_id);
         let origin = core.writer.effects.current;
-        let has_effect = !(core.writer.is_read && core.peers[peer.0].is_service);
+        let has_effect = !(core.writer.is_read && (core.writer.is_of_kv || core.peers[peer.0].is_service));
         if has_effect {
             core.writer.effects.add();
         }
@@ -271,7 +271,7 @@ impl Core {
         }
     }
 
-    /// Records a reply to no pending call as a success, if its request was sent after the peer's last failure.
+    /// Records a reply to no pending call as a success, if its request is recent.
     ///
     /// A quorum call cancels its call to the slowest peer, so that peer's probes have no other result.
     fn record_unmatched(&mut self, Envelope { src, body, .. }: &Envelope<'_>) {
@@ -338,6 +338,14 @@ impl Core {
         if let Some(breaker) = &mut peer.breaker {
             breaker.failed(self.now, &mut self.rng);
             peer.id_after_failure = self.writer.next_call_id();
+        }
+    }
+
+    /// Records a call that is cancelled after a failed attempt. A late reply to it still counts as a success.
+    #[cold]
+    pub(super) fn record_cancelled(&mut self, peer: PeerId) {
+        if let Some(breaker) = self.peers[peer.0].breaker.as_mut().filter(|breaker| breaker.is_closed()) {
+            breaker.failed(self.now, &mut self.rng);
         }
     }
 

@@ -156,12 +156,13 @@ impl<H> Context<'_, H> {
     /// # });
     /// ```
     pub fn cancel_call(&mut self, id: CallId) -> bool {
-        let is_pending = self.continuations.calls.get_mut(id.0).is_some();
-        if is_pending {
-            let callback = self.end_call(id.0);
-            self.discard(callback);
+        let Some(call) = self.continuations.calls.get_mut(id.0) else { return false };
+        if call.attempts() > 1 {
+            self.core.record_cancelled(call.peer);
         }
-        is_pending
+        let callback = self.end_call(id.0);
+        self.discard(callback);
+        true
     }
 
     /// Starts a call to a node or service: add its fields, then send it with [`then`](Call::then).

@@ -136,7 +136,10 @@ impl<H> Context<'_, H> {
         self.core.writer.effects.current = request.origin;
         // When the node exits, it waits for the task's request, if there is one, but not for this call.
         let UnsentCall { peer, body, policy, .. } = &*request;
-        match self.send_body(peer.bytes(), body, policy, Recipient::Waiter(waiter), false) {
+        self.core.writer.is_of_kv = request.is_of_kv;
+        let sent = self.send_body(peer.bytes(), body, policy, Recipient::Waiter(waiter), false);
+        self.core.writer.is_of_kv = false;
+        match sent {
             Ok(CallId(call)) => {
                 let mut waiters = self.continuations.tasks.shared.waiters.borrow_mut();
                 waiters.set_work(waiter, Work::Call(call));

@@ -28,6 +28,7 @@ impl<'a, H> ServiceCall<'a, H> {
         let shared = &*node.shared;
         let mut request = shared.waiters.borrow_mut().new_request(service);
         request.body.kind = BodyKind::Constant(kind);
+        request.is_of_kv = true;
         Self { shared, request }
     }
 

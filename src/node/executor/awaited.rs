@@ -120,6 +120,7 @@ impl<H> Context<'_, H> {
         event: TimerEvent,
     ) {
         let due = no_earlier_than_next_tick(self.core.now, delay);
+        self.core.first_held = self.core.first_held.min(due);
         let timer = self.core.wheel.hold(due, event);
         self.continuations.tasks.shared.waiters.borrow_mut().set_work(waiter, Work::Timer(timer));
     }

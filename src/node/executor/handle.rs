@@ -12,12 +12,14 @@ use std::time::SystemTime;
 use super::cancellation::Cancellation;
 use super::oneshot::oneshot;
 use super::shared::{Command, Shared};
+use super::task_memory::BoxedFuture;
 use super::view::View;
 use crate::node::cluster::Cluster;
 use crate::node::context::{Closure, Condition, Context};
 use crate::node::output::answer::Answer;
 use crate::node::output::message::answered_twice;
 use crate::node::request::Request;
+use crate::rpc::effects::Origin;
 use crate::time::Instant;
 use crate::wire::error::RpcError;
 
@@ -102,8 +104,14 @@ impl<H: 'static> Context<'_, H> {
         self.continuations.tasks.shared.check_room_for_task()?;
 
         let future = self.continuations.tasks.shared.new_task(self.new_handle(), task);
-        self.continuations.tasks.start(None, self.core.writer.effects.current, future);
+        self.start_background(self.core.writer.effects.current, future);
         Ok(())
+    }
+
+    #[inline(always)]
+    pub(in crate::node) fn start_background(&mut self, origin: Origin, future: BoxedFuture) {
+        self.core.writer.effects.start_task(origin);
+        self.continuations.tasks.start(None, origin, future);
     }
 
     /// Returns the handle for a new task, which runs for the current request.

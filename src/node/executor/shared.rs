@@ -82,12 +82,13 @@ impl<H, C> Shared<H, C> {
         self.commands.borrow_mut().push_with(command);
     }
 
-    /// Whether a call that may have an effect is queued for this request. It is sent even if its future was dropped.
+    /// Whether a task, or a call with a possible effect, is queued for this request. A dropped future does not stop it.
     #[cold]
     pub(super) fn has_queued_effect(&self, origin: Origin) -> bool {
         self.commands.borrow().iter().any(|command| match command {
             Command::SendCall(_, request) => request.origin == origin && request.has_effect(),
             Command::SendQuorum(_, tally) => tally.origin == origin,
+            Command::Spawn(of_task, _) => *of_task == origin,
             _ => false,
         })
     }

@@ -86,12 +86,17 @@ impl<H, C> Tasks<H, C> {
                 let ended = mem::replace(place, Place::Vacant(mem::replace(vacant, index)));
                 let Place::Running(Task { future, request, origin }) = ended else { return };
                 let dropped = catch_unwind(AssertUnwindSafe(|| shared.drop_task(future)));
+                if request.is_none() {
+                    core.writer.effects.end_task(origin);
+                }
                 if let Err(panic) = polled.and(dropped) {
                     core.end_panicked_task(request, &*panic, out);
                 } else if let Poll::Ready(result) = &result {
-                    let has_promise = result.as_ref().is_err_and(RpcError::has_inherited_promise);
-                    if has_promise && request.is_some() && shared.has_queued_effect(origin) {
-                        core.writer.effects.add_for(origin);
+                    if request.is_some() && result.as_ref().is_err_and(RpcError::has_inherited_promise) {
+                        core.writer.effects.add_tasks(origin);
+                        if shared.has_queued_effect(origin) {
+                            core.writer.effects.add_for(origin);
+                        }
                     }
                     core.end_task(request, result, out);
                 }

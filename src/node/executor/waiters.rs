@@ -88,6 +88,8 @@ pub(in crate::node) struct UnsentCall {
     pub(in crate::node) cancellation: Option<Rc<Cancellation>>,
     /// The origin of the task that has queued the call.
     pub(in crate::node) origin: Origin,
+    /// Whether [`kv`](crate::kv) uses the peer as a service. A program can implement `Service` for any node.
+    pub(in crate::node) is_of_kv: bool,
 }
 
 impl Waiters {
@@ -175,6 +177,7 @@ impl Waiters {
         let mut request = self.requests.take().unwrap_or_else(UnsentCall::allocate);
         request.peer.set(peer);
         request.policy = Policy::DEFAULT;
+        request.is_of_kv = false;
         request.body_mut().clear();
         request
     }
@@ -216,11 +219,12 @@ impl UnsentCall {
             policy: Policy::DEFAULT,
             cancellation: None,
             origin: Origin::NONE,
+            is_of_kv: false,
         })
     }
 
     pub(super) fn has_effect(&self) -> bool {
-        !(self.body.is_read() && SERVICES.contains(&self.peer.as_str()))
+        !(self.body.is_read() && (self.is_of_kv || SERVICES.contains(&self.peer.as_str())))
     }
 
     pub(in crate::node) const fn body_mut(&mut self) -> &mut Vec<u8> {

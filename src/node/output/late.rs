@@ -2,6 +2,7 @@
 
 use super::deferred::ReturnAddress;
 use crate::json::text::excerpt;
+use crate::telemetry::log_failure;
 use crate::time::{Duration, Instant};
 
 /// Maximum number of lines in a [`PERIOD`].
@@ -35,10 +36,11 @@ impl LateResponses {
         let millis = (now - address.arrived).as_millis();
         let further =
             if self.lines == LINES_MAX { "; further ones in this second are not logged" } else { "" };
-        log::info!(
+        let text = format_args!(
             "dropped a late response to {client:?} (msg_id {msg_id}): it was ready after {millis} ms, which exceeds \
              `Config::answer_within`; {count} dropped so far{further}"
         );
+        log_failure(log::Level::Info, text);
         true
     }
 }

@@ -39,6 +39,8 @@ pub(in crate::node) struct MessageWriter {
     pub(in crate::node) peer: Option<PeerId>,
     /// Whether the unfinished call has the type of a read.
     pub(in crate::node) is_read: bool,
+    /// Whether the unfinished call comes from [`kv`](crate::kv).
+    pub(in crate::node) is_of_kv: bool,
     /// Recent headers, by a hash of receiver and type.
     headers: Box<[Option<Box<Header>>; HEADERS]>,
     /// The smallest `msg_id` of a call. Earlier processes of this node used other numbers.
@@ -83,6 +85,7 @@ impl MessageWriter {
             peers: HashMap::default(),
             peer: None,
             is_read: false,
+            is_of_kv: false,
             headers: Box::new([const { None }; HEADERS]),
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),

@@ -1,4 +1,6 @@
-//! Moves due timers from the wheel to the list of [`Overdue`](super::Overdue), and takes them from there.
+//! Moves due timers from the wheel to [`Overdue`](super::Overdue), and takes them from there.
+
+use std::ops::Range;
 
 use super::{DELAY_MAX, DueTimer, Progress};
 use crate::node::call::attempts::{Due, find_attempt};
@@ -14,21 +16,21 @@ impl<H> Context<'_, H> {
     /// Selects the timers that run in this turn. `progress` is `None` while the output is full.
     #[inline(never)]
     pub(in crate::node) fn select_overdue(&mut self, progress: Option<Progress>) {
-        self.prune_overdue();
-        self.find_overdue(self.core.now);
-        self.core.overdue.select(self.core.now, progress);
+        let now = self.core.now;
+        self.find_overdue(now, self.core.overdue.last_turn.clone());
+        let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
+        core.overdue.select(now, progress, |timer| timer.is_pending(&core.wheel, calls));
     }
 
     /// Returns the next selected timer, with its deadline.
     #[inline(never)]
     pub(in crate::node) fn take_overdue(&mut self) -> Option<(Instant, Due)> {
         let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
-        let mut selected = std::iter::from_fn(|| core.overdue.next_selected());
-        let timer = selected.find(|timer| timer.is_pending(&core.wheel, calls))?;
+        let timer = core.overdue.take(|timer| timer.is_pending(&core.wheel, calls))?;
 
         if let Due::Attempt(call) = timer.due {
             if let Some(retries) = &mut calls.get_mut(call)?.retries {
-                retries.delay += core.now - timer.found;
+                retries.delay += core.now - timer.since;
             }
         } else {
             core.wheel.cancel(timer.key);
@@ -36,41 +38,27 @@ impl<H> Context<'_, H> {
         Some((timer.deadline, timer.due))
     }
 
-    /// Removes the timers that have run or were cancelled from the list.
+    /// Suspends the timers that are due at `now`. Their delay includes the part of `turn` after their deadlines.
     #[inline(never)]
-    pub(in crate::node) fn prune_overdue(&mut self) {
-        let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
-        core.overdue.retain(|timer| timer.is_pending(&core.wheel, calls));
-    }
-
-    /// Suspends the timers that are due at `now`, and adds them to the list.
-    #[inline(never)]
-    pub(in crate::node) fn find_overdue(&mut self, now: Instant) {
+    pub(in crate::node) fn find_overdue(&mut self, now: Instant, turn: Range<Instant>) {
         while let Some((deadline, key)) = self.core.wheel.first_expired(now) {
             self.core.wheel.suspend(key);
-            let timer = |due, task, limit| DueTimer {
-                key,
-                due,
-                deadline,
-                found: now,
-                task,
-                limit,
-                mark: None,
-                may_run: false,
-            };
+            let since = deadline.max(turn.start).min(turn.end) + (now - turn.end);
+            let timer =
+                |due, task, limit| DueTimer { key, due, deadline, since, task, limit, is_at_limit: false };
             match *self.core.wheel.get_mut(key).expect("a suspended timer keeps its key") {
                 TimerEvent::Handler(id) => self.core.overdue.push(timer(Due::Timer(id), None, None)),
                 TimerEvent::Sleep(waiter) => {
                     self.core.overdue.push(timer(Due::Sleep(waiter), self.task_of(waiter), None));
                 }
                 TimerEvent::TimeLimit(waiter) => {
-                    let limit = Some(now + DELAY_MAX);
+                    let limit = Some(since + DELAY_MAX);
                     self.core.overdue.push(timer(Due::Sleep(waiter), self.task_of(waiter), limit));
                 }
                 TimerEvent::Attempts { mut first, pending } => {
                     for _ in 0..pending {
                         let (due, task, delay) = self.next_attempt(key, &mut first);
-                        self.core.overdue.push(timer(due, task, Some(now + (DELAY_MAX - delay))));
+                        self.core.overdue.push(timer(due, task, Some(since + (DELAY_MAX - delay))));
                     }
                 }
             }

@@ -7,15 +7,16 @@
 //! 4. A timeout waits at most [`DELAY_MAX`], and the attempts of a call share that time. At this *limit* it runs, after the
 //!    earlier timers of its task.
 //!
-//! The wait counts from the time at which the node finds the timeout due, because a stop of the process is no backlog. So the
-//! node also looks for due timers while its output is full, and between the lines of a long turn.
+//! The time before the node finds a timeout due counts only if it was part of a turn, because a stop of an idle process is no
+//! backlog. So the node also looks for due timers while its output is full, and between the lines of a long turn.
 //!
-//! Behind a backlog, each due timer leaves its slot in the wheel ([`due`]), and each turn applies the rules to the list of
-//! these timers. Without a backlog, timers run straight from the wheel.
+//! Behind a backlog, each due timer leaves its slot in the wheel ([`due`]), and waits in [`Overdue`]. A turn visits only those
+//! that have reached their mark or limit. Without a backlog, timers run straight from the wheel.
 
 mod due;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 
 use super::call::attempts::Due;
 use crate::time::{Duration, Instant};
@@ -24,9 +25,6 @@ use crate::timer::TimerKey;
 /// Maximum time by which a backlog delays a timeout. After the default timeout of 1 s, the error then still precedes
 /// [`Config::answer_within`](super::Config::answer_within).
 const DELAY_MAX: Duration = Duration::from_secs(3);
-
-/// The list frees its memory if its capacity is larger than this.
-const CAPACITY_KEPT: usize = 4096;
 
 /// Two positions in the input of a node. The input between them is waiting.
 #[derive(Clone, Copy, Debug)]
@@ -48,14 +46,31 @@ impl Progress {
     }
 }
 
-/// The timers that are due behind a backlog.
-#[derive(Debug)]
+/// Orders the timers: the deadline, and the number of timers that were found earlier.
+type Place = (Instant, u64);
+
+const FIRST_PLACE: Place = (Instant::START, 0);
+
+/// The timers that are due behind a backlog. A timer that is cancelled stays until its mark or limit.
+#[derive(Debug, Default)]
 pub(super) struct Overdue {
-    timers: Vec<DueTimer>,
-    /// The index at which this turn continues in `timers`.
-    next: usize,
-    /// The earliest limit of the timeouts, or [`Instant::END`].
-    limit: Instant,
+    timers: BTreeMap<Place, DueTimer>,
+    count: u64,
+    /// The timers that no turn with room in the output has seen.
+    unmarked: Vec<Place>,
+    /// The timeouts that wait for input, with their ascending marks.
+    marks: VecDeque<(u64, Place)>,
+    limits: BTreeSet<(Instant, Place)>,
+    /// The timers of each task, by its index.
+    tasks: BTreeSet<(usize, Place)>,
+    /// The timers that wait for no input.
+    ready: BTreeSet<Place>,
+    /// The place at which this turn continues in `ready`.
+    next: Place,
+    /// Whether the output has room in this turn.
+    has_room: bool,
+    /// The start and the end of the last turn.
+    pub(super) last_turn: Range<Instant>,
     /// The count of lines from which the node reads its clock again.
     pub(super) next_check: u64,
 }
@@ -66,93 +81,130 @@ struct DueTimer {
     key: TimerKey,
     due: Due,
     deadline: Instant,
-    /// When the node has found the timer due.
-    found: Instant,
+    /// The time from which its delay counts.
+    since: Instant,
     /// The index of the task that waits for the timer.
     task: Option<usize>,
     /// `None` unless the timer is a timeout.
     limit: Option<Instant>,
-    mark: Option<u64>,
-    /// Whether the timer runs in this turn.
-    may_run: bool,
+    /// Whether this timer, or a later one of its task, has reached its limit.
+    is_at_limit: bool,
 }
 
 impl Overdue {
-    pub(super) const fn new() -> Self {
-        Self { timers: Vec::new(), next: 0, limit: Instant::END, next_check: 0 }
-    }
-
-    /// Whether the list has a timer.
+    /// Whether a timer waits here.
     #[inline(always)]
-    pub(super) const fn is_waiting(&self) -> bool {
+    pub(super) fn is_waiting(&self) -> bool {
         !self.timers.is_empty()
     }
 
     /// The earliest time at which a timeout stops waiting, or [`Instant::END`].
-    pub(super) const fn limit(&self) -> Instant {
-        self.limit
+    pub(super) fn limit(&self) -> Instant {
+        self.limits.first().map_or(Instant::END, |&(limit, _)| limit)
     }
 
     fn push(&mut self, timer: DueTimer) {
-        self.limit = self.limit.min(timer.limit.unwrap_or(Instant::END));
-        self.timers.push(timer);
+        let place = (timer.deadline, self.count);
+        self.count += 1;
+        self.unmarked.push(place);
+        self.limits.extend(timer.limit.map(|limit| (limit, place)));
+        self.tasks.extend(timer.task.map(|task| (task, place)));
+        self.timers.insert(place, timer);
     }
 
-    /// Keeps the timers that have neither run nor been cancelled.
-    fn retain(&mut self, is_pending: impl FnMut(&DueTimer) -> bool) {
-        self.timers.retain(is_pending);
-        self.next = 0;
-        self.limit = self.timers.iter().filter_map(|timer| timer.limit).min().unwrap_or(Instant::END);
+    fn remove(&mut self, place: Place) {
+        let timer = self.timers.remove(&place).expect("each place has a timer");
+        self.ready.remove(&place);
+        if let Some(limit) = timer.limit {
+            self.limits.remove(&(limit, place));
+        }
+        if let Some(task) = timer.task {
+            self.tasks.remove(&(task, place));
+        }
         if self.timers.is_empty() {
-            self.timers.shrink_to(CAPACITY_KEPT);
-        } else {
-            self.next_check = 0;
+            // This frees the memory of a burst.
+            (self.unmarked, self.marks) = Default::default();
         }
     }
 
-    /// Selects the timers that run in the turn at `now`. `progress` is `None` while the output is full.
-    fn select(&mut self, now: Instant, progress: Option<Progress>) {
-        // A long turn can find timers whose deadlines follow `now`, and then start earlier ones.
-        self.timers.sort_by_key(|timer| timer.deadline);
-        let count = self.timers.partition_point(|timer| timer.deadline <= now);
-        self.timers.iter_mut().for_each(|timer| timer.may_run = false);
-
-        select_at_limit(&mut self.timers[..count], now);
+    /// Starts the turn at `now`. `progress` is `None` while the output is full.
+    fn select(
+        &mut self,
+        now: Instant,
+        progress: Option<Progress>,
+        is_pending: impl FnMut(&DueTimer) -> bool,
+    ) {
+        (self.next, self.has_room) = (FIRST_PLACE, progress.is_some());
+        self.select_at_limit(now, is_pending);
         if let Some(progress) = progress {
-            select_after_input(&mut self.timers[..count], progress);
+            self.select_after_input(now, progress);
         }
     }
 
-    /// Returns the next timer that is [selected](Self::select).
-    fn next_selected(&mut self) -> Option<DueTimer> {
-        self.next += self.timers[self.next..].iter().position(|timer| timer.may_run)? + 1;
-        Some(self.timers[self.next - 1])
-    }
-}
-
-/// Selects each timeout that has reached its limit, and the earlier timers of its task.
-fn select_at_limit(timers: &mut [DueTimer], now: Instant) {
-    let mut tasks_at_limit = BTreeSet::new();
-    for timer in timers.iter_mut().rev() {
-        if timer.limit.is_some_and(|limit| limit <= now) {
-            tasks_at_limit.extend(timer.task);
-            timer.may_run = true;
+    /// Makes each timeout ready that has reached its limit, and the earlier timers of its task.
+    fn select_at_limit(&mut self, now: Instant, mut is_pending: impl FnMut(&DueTimer) -> bool) {
+        for &(_, place) in self.limits.iter().take_while(|&&(limit, _)| limit <= now) {
+            let timer = &self.timers[&place];
+            let task = timer.task.filter(|_| is_pending(timer));
+            let earlier =
+                task.into_iter().flat_map(|task| self.tasks.range((task, FIRST_PLACE)..(task, place)));
+            for place in [place].into_iter().chain(earlier.rev().map(|&(_, place)| place)) {
+                let timer = self.timers.get_mut(&place).expect("each place has a timer");
+                if timer.is_at_limit {
+                    break;
+                }
+                timer.is_at_limit = true;
+                self.ready.insert(place);
+            }
         }
-        timer.may_run |= timer.task.is_some_and(|task| tasks_at_limit.contains(&task));
     }
-}
 
-/// Selects each timer that waits neither for input nor for an earlier timer of its task.
-fn select_after_input(timers: &mut [DueTimer], progress: Progress) {
-    let mut waiting_tasks = BTreeSet::new();
-    for timer in timers.iter_mut().filter(|timer| !timer.may_run) {
-        let mark = *timer.mark.get_or_insert(progress.arrived);
-        let waits_for_input = timer.limit.is_some() && progress.handled < mark && !progress.is_complete();
-        if waits_for_input || timer.task.is_some_and(|task| waiting_tasks.contains(&task)) {
-            waiting_tasks.extend(timer.task);
-        } else {
-            timer.may_run = true;
+    /// Gives new timeouts their marks, and makes each timer ready that waits for no further input.
+    fn select_after_input(&mut self, now: Instant, progress: Progress) {
+        // A long turn can find timers whose deadlines follow its start.
+        for place in self.unmarked.extract_if(.., |&mut (deadline, _)| deadline <= now) {
+            match self.timers.get(&place) {
+                Some(DueTimer { limit: Some(_), .. }) => self.marks.push_back((progress.arrived, place)),
+                Some(_) => _ = self.ready.insert(place),
+                None => {}
+            }
         }
+        while let Some(&(mark, place)) = self.marks.front() {
+            if self.timers.contains_key(&place) {
+                if progress.handled < mark && !progress.is_complete() {
+                    break;
+                }
+                self.ready.insert(place);
+            }
+            self.marks.pop_front();
+        }
+    }
+
+    /// Removes and returns the next timer that runs in this turn.
+    fn take(&mut self, mut is_pending: impl FnMut(&DueTimer) -> bool) -> Option<DueTimer> {
+        loop {
+            let place = *self.ready.range(self.next..).next()?;
+            self.next = (place.0, place.1 + 1);
+            let timer = self.timers[&place];
+            if !is_pending(&timer) {
+                self.remove(place);
+            } else if timer.is_at_limit || (self.has_room && self.is_first_of_task(place, &mut is_pending)) {
+                self.remove(place);
+                return Some(timer);
+            }
+        }
+    }
+
+    /// Whether no earlier timer of the same task is pending.
+    fn is_first_of_task(&mut self, place: Place, mut is_pending: impl FnMut(&DueTimer) -> bool) -> bool {
+        let Some(task) = self.timers[&place].task else { return true };
+        while let Some(&(_, earlier)) = self.tasks.range((task, FIRST_PLACE)..(task, place)).next() {
+            if is_pending(&self.timers[&earlier]) {
+                return false;
+            }
+            self.remove(earlier);
+        }
+        true
     }
 }
 

@@ -7,13 +7,14 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::Read as _;
 use std::mem;
+use std::ops::Range;
 use std::rc::Rc;
 
 use fastrand::Rng;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 
-use super::CAPACITY_KEPT;
+use super::Overdue;
 use crate::node::{Config, Context, Handle, Handler, Node, Request, at_init};
 use crate::rpc::retry::Policy;
 use crate::time::{Duration, Instant};
@@ -136,7 +137,7 @@ struct Wait {
     has_call: bool,
     deadline: Instant,
     response_arrival: Option<Instant>,
-    /// The first turn in which the deadline had passed.
+    /// The first turn in which the deadline had passed, less the part of the turn before it that followed the deadline.
     first_due: Option<Instant>,
     /// Number of lines that had arrived by the first such turn with room in the output.
     mark: Option<u64>,
@@ -172,6 +173,7 @@ struct Model<'a> {
     lines: LineBuffer,
     out: OutBuffer,
     waits: BTreeMap<usize, Wait>,
+    last_turn: Range<Instant>,
     seen: &'a mut Seen,
 }
 
@@ -192,6 +194,7 @@ impl<'a> Model<'a> {
             lines: LineBuffer::new(1 << 20),
             out: OutBuffer::new(),
             waits: BTreeMap::new(),
+            last_turn: Range::default(),
             seen,
         }
     }
@@ -330,9 +333,12 @@ impl<'a> Model<'a> {
             self.seen.responses_after_the_deadline += u32::from(wait.first_due.is_some());
         }
         for wait in self.waits.values_mut().filter(|wait| wait.deadline <= now) {
-            wait.first_due.get_or_insert(now);
+            let Range { start, end } = self.last_turn;
+            wait.first_due.get_or_insert(wait.deadline.clamp(start, end) + (now - end));
             wait.mark = wait.mark.or(has_room.then_some(self.lines_arrived));
         }
+
+        self.last_turn = now..self.clock.get();
 
         let has_input = self.node.counters().lines < self.lines_arrived;
         let has_overdue =
@@ -403,11 +409,11 @@ fn in_an_own_event_loop_a_timeout_waits_for_all_input_up_to_a_limit() {
 }
 
 #[test]
-fn the_list_frees_its_memory_after_a_burst() {
+fn overdue_timers_free_their_memory_after_a_burst() {
     let mut seen = Seen::default();
     let mut model = Model::new(Rng::with_seed(0), false, &mut seen);
     model.send(Instant::START, "c1", INIT);
-    (0..=CAPACITY_KEPT).for_each(|number| model.request(Instant::START, "call", number, 1));
+    (0..5_000).for_each(|number| model.request(Instant::START, "call", number, 1));
     model.receive_arrivals();
     let Model { mut node, mut stdin, mut out, .. } = model;
     node.handle_bytes(Instant::START, stdin.make_contiguous());
@@ -415,9 +421,10 @@ fn the_list_frees_its_memory_after_a_burst() {
 
     let now = Instant::from_micros(1_000);
     node.handle_timers(now, true, &mut out);
-    assert!(node.core.overdue.timers.capacity() > CAPACITY_KEPT);
+    assert_eq!(node.core.overdue.marks.len(), 5_000);
     node.handle_timers(now, false, &mut out);
-    assert_eq!(node.core.overdue.timers.capacity(), CAPACITY_KEPT);
+    let Overdue { timers, unmarked, marks, limits, ready, .. } = &node.core.overdue;
+    assert_eq!([timers.len(), unmarked.capacity(), marks.capacity(), limits.len(), ready.len()], [0; 5]);
 }
 
 /// Starts a wait of 200 ms. Then repeats reads with these requests, and returns when the wait has ended, in milliseconds.
@@ -460,9 +467,18 @@ fn the_attempts_of_a_call_share_one_limit() {
 
 #[test]
 fn the_limit_holds_within_one_read_of_slow_requests() {
-    for millis in [5, 20, 50] {
-        let end = end_of_wait("call", &vec![("slow", 0, millis); 800]);
-        assert!((3_200..=3_200 + 16 * millis).contains(&end), "requests of {millis} ms: {end} ms");
+    for (millis, count) in [(5, 800), (50, 800), (100, 800), (300, 800), (300, 3)] {
+        let end = end_of_wait("call", &vec![("slow", 0, millis); count]);
+        assert!((3_200..=3_200 + millis).contains(&end), "{count} requests of {millis} ms: {end} ms");
+    }
+}
+
+#[test]
+fn a_new_timer_ends_the_rounds_of_its_own_turn() {
+    for kind in ["after", "sleep"] {
+        let requests = [vec![(kind, 1, 50), ("work", 1_000_000, 1)], vec![("slow", 0, 0); 800]].concat();
+        let end = end_of_wait("slow", &requests);
+        assert!(end < 350, "{kind}: {end} ms");
     }
 }
 

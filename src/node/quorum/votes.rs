@@ -29,6 +29,8 @@ impl Votes {
 }
 
 /// A quorum call cannot get enough accepted responses. `?` makes this an error with its [code](Self::code).
+///
+/// [After an effect](RpcError#after-an-effect) of its request, a client gets no definite code.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct NoQuorum {

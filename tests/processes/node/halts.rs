@@ -14,7 +14,8 @@ use crate::support::{INIT, example, folder, messenger, run_text};
 #[allow(dead_code, reason = "only the example runs `main`")]
 mod transfers;
 
-const STEPS: [&str; 10] = [
+const STEPS: [&str; 11] = [
+    "early",
     "handler",
     "response",
     "record",
@@ -70,6 +71,15 @@ fn a_process_stores_each_acknowledged_transfer_and_no_half_of_one() {
 
         let (_, reads, _) = run(bank(&data), &[json!({"type": "read", "msg_id": 2})]);
         assert_transfers(&reads[0], earlier + responses.len(), step);
+    }
+}
+
+#[test]
+fn a_response_is_not_sent_after_its_record_was_refused() {
+    for step in ["refusal after the response", "refusal at the turn's end"] {
+        let (status, responses, stderr) = run(bank(":memory:"), &[transfer(step)]);
+        assert_eq!((status, responses.len()), (Some(1), 0), "{step}: {stderr}");
+        assert!(stderr.contains("the node halts") && stderr.contains("found inf"), "{stderr}");
     }
 }
 

@@ -7,7 +7,9 @@ fn only_a_buffered_body_is_logged_and_only_once() {
     let other_type = echo(3, "1").replacen("echo", "other", 1);
     let input = [INIT, &echo(1, r#""a""#), &echo(2, r#""b""#), &other_type, ""].join("\n");
     for (node, count) in [("tagged", 1), ("typed_echo", 0)] {
-        let (_, stdout, stderr) = run_text(example(node), input.as_bytes());
+        let mut process = example(node);
+        process.env("MESSENGER_DATA", ":memory:");
+        let (_, stdout, stderr) = run_text(process, input.as_bytes());
         assert_eq!(stdout.matches(r#""type":"echo_ok""#).count(), 2, "{stdout}");
         for part in ["messenger: info: serde buffers", "delete `#[serde(tag)]`", "docs/performance.md"] {
             assert_eq!(stderr.matches(part).count(), count, "{stderr}");
