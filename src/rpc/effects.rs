@@ -64,13 +64,13 @@ impl Effects {
     pub(crate) fn start_request(&mut self) {
         self.handled.serial = self.handled.serial.wrapping_add(1);
         self.current = self.handled;
-        self.slots[self.handled.slot as usize] = Slot { serial: self.handled.serial, ..Slot::default() };
     }
 
     /// Keeps the effects of the request in the handler until [`release`](Self::release), and returns its origin.
     #[inline(always)]
     pub(crate) fn keep(&mut self) -> Origin {
         let origin = self.handled;
+        self.slot(origin);
         match self.slots.get(self.vacant as usize) {
             Some(slot) => (self.handled.slot, self.vacant) = (self.vacant, slot.next_vacant),
             None => self.grow(),
@@ -154,9 +154,17 @@ impl Effects {
         })
     }
 
+    /// Returns the slot of a request that has no response yet. Most requests never use theirs, so the first use clears it.
     #[inline(always)]
     fn slot(&mut self, origin: Origin) -> Option<&mut Slot> {
-        self.slots.get_mut(origin.slot as usize).filter(|slot| slot.serial == origin.serial)
+        let slot = self.slots.get_mut(origin.slot as usize)?;
+        if slot.serial != origin.serial {
+            if origin != self.handled {
+                return None;
+            }
+            *slot = Slot { serial: origin.serial, ..Slot::default() };
+        }
+        Some(slot)
     }
 }
 

@@ -17,7 +17,7 @@ use serde_core::de::{
 
 use super::error::{Error, array_of, numbered_nan};
 use super::name::{RAW_VALUE, is_exact};
-use super::record::KEY_MARK;
+use super::record_rules::KEY_MARK;
 use crate::json::naturals::Naturals;
 use crate::json::number::{Number, double, natural, varying_natural};
 use crate::json::scalar::scalar_len;

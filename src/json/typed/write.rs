@@ -2,7 +2,6 @@
 //!
 //! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
-use std::fmt;
 use std::mem;
 use std::ops::Range;
 
@@ -10,12 +9,13 @@ use serde_core::ser::{self, Serialize};
 
 use super::name::{RAW_VALUE, is_exact, is_json_text};
 use super::probe::{as_natural, as_short_string, take_accepted};
-use super::record::{KEY_MARK, check_flattened_key, check_keys, not_finite, repeated_key, some_null};
+use super::record_rules::{KEY_MARK, check_keys, flattened_key, not_finite, repeated_key, some_null};
 use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
 use super::type_names::{is_flattened_key, is_integer, is_plain_key};
+use super::unwritable::{Unwritable, WRONG_KEY, Written};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
 use crate::json::write_number::NumberList;
@@ -28,9 +28,6 @@ use crate::json::write_number::NumberList;
 pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Result<(), Unwritable> {
     value.serialize(Writer::<VALUE> { out })
 }
-
-/// The start of the error for a key that JSON cannot represent.
-const WRONG_KEY: &str = "the key of a map";
 
 /// Removes the key that begins at `start`, and returns its error.
 #[cold]
@@ -93,7 +90,7 @@ pub(super) const WHOLE: Form = 2;
 pub(super) const FIELDS: Form = 3;
 /// The fields of an enum's variant, each after a comma.
 pub(super) const VARIANT: Form = 4;
-/// One JSON value of a [record](super::record). After an error, the output ends at the refused value.
+/// One JSON value of a [record](super::record_rules). After an error, the output ends at the refused value.
 pub(super) const RECORD: Form = 5;
 /// Like [`TEXT`], in a record, where newlines stay.
 const RECORD_TEXT: Form = 6;
@@ -647,6 +644,15 @@ pub(super) struct Map<'o, const FORM: Form> {
     lacks_length: bool,
 }
 
+/// Refuses a key that serde's buffer does not accept as the name of a field. Leaves `out` unchanged.
+fn check_flattened_key(key: &(impl Serialize + ?Sized), out: &mut Vec<u8>) -> Written {
+    let start = out.len();
+    let checked = write_value(key, out)
+        .and_then(|()| if out[start] == b'"' { Ok(()) } else { Err(flattened_key(&out[start..])) });
+    out.truncate(start);
+    checked
+}
+
 impl<const FORM: Form> Map<'_, FORM> {
     #[inline]
     fn sort(&mut self) {
@@ -692,36 +698,3 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
         self.object.close_map()
     }
 }
-
-/// Why JSON cannot represent a value, or a message cannot contain it.
-#[derive(Debug)]
-pub(crate) struct Unwritable(Box<str>);
-
-impl Unwritable {
-    #[cold]
-    pub(super) fn new(text: impl Into<Box<str>>) -> Self {
-        Self(text.into())
-    }
-
-    /// Names the innermost field or variant around a map whose key JSON cannot represent.
-    #[cold]
-    fn inside(self, name: &str) -> Self {
-        if self.0.starts_with(WRONG_KEY) { Self::new(format!("in `{name}`, {self}")) } else { self }
-    }
-}
-
-impl fmt::Display for Unwritable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Unwritable {}
-
-impl ser::Error for Unwritable {
-    fn custom<T: fmt::Display>(text: T) -> Self {
-        Self::new(text.to_string())
-    }
-}
-
-pub(super) type Written = Result<(), Unwritable>;

@@ -7,10 +7,9 @@ use super::callbacks::Recipient;
 use super::outcome::{CallError, CallOutcome, Reply};
 use crate::node::context::Context;
 use crate::node::core::Core;
-use crate::node::executor::waiters::WaiterKey;
 use crate::node::output::fields::type_among;
 use crate::node::spare::CAPACITY_KEPT;
-use crate::node::timers::{TimerEvent, TimerId, no_earlier_than_next_tick};
+use crate::node::timers::{Due, TimerEvent, no_earlier_than_next_tick};
 use crate::rpc::pending::{self, CallKey, PeerId, Pending, Retries};
 use crate::rpc::retry::Policy;
 use crate::time::Instant;
@@ -20,14 +19,6 @@ use crate::wire::error::{ErrorCode, RpcError};
 
 /// Maximum distance of the `msg_id`s that share a timer. When it fires, each number in between is looked up.
 const SHARED_SPAN_MAX: u64 = 1 << 16;
-
-/// What has reached its deadline.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::node) enum Due {
-    Attempt(CallKey),
-    Timer(TimerId),
-    Sleep(WaiterKey),
-}
 
 impl<H> Context<'_, H> {
     /// Sends a call. The call's line is already written up to the `msg_id`. The members of the call's body begin at

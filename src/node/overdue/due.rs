@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use super::{DELAY_MAX, DueTimer, Progress};
-use crate::node::call::attempts::{Due, find_attempt};
+use crate::node::call::attempts::find_attempt;
 use crate::node::call::callbacks::Recipient;
 use crate::node::context::Context;
 use crate::node::executor::waiters::WaiterKey;
-use crate::node::timers::TimerEvent;
+use crate::node::timers::{Due, TimerEvent};
 use crate::rpc::pending::Pending;
 use crate::time::{Duration, Instant};
 use crate::timer::{TimerKey, Wheel};

@@ -18,7 +18,7 @@ mod due;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
-use super::call::attempts::Due;
+use super::timers::Due;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
 

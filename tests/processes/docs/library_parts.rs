@@ -41,9 +41,10 @@ impl Node {
     fn gossip(&self, cx: &Context<Self>) {}
 }
 
-async fn errors(node: &Handle<Node>, path: &str, peer: &str, second: Body) -> Result {
+async fn errors(node: &Handle<Node>, path: &str, peer: &str, deposit: Body, amount: i64) -> Result {
     let text = std::fs::read_to_string(path).or_code(ErrorCode::CRASH)?;
 
-    node.call_with(peer, &second).await.or_code(ErrorCode::CRASH)?;
+    node.state(|this| this.sum -= amount);
+    node.call_with(peer, &deposit).await.or_code(ErrorCode::CRASH)?;
     Ok(())
 }

@@ -1,0 +1,54 @@
+//! What the writer refuses or marks in a record.
+//!
+//! JSON lacks some values of serde's data model. A message loses them as it does with `serde_json`, but a record must not:
+//!
+//! | value | in a record |
+//! | --- | --- |
+//! | a float that is not finite | refused |
+//! | `Some` around a value that is written as `null` | refused |
+//! | two equal keys in an object | refused |
+//! | a key of a flattened map that is no string | refused |
+//! | any other key that is a number, `true` or `false` | has quotes, and a [mark](KEY_MARK) |
+//!
+//! The last kind cannot be refused. `Serialize` does not show whether its type will request a number from the reader, as `u64`
+//! does, or any value, as an `untagged` enum and serde's buffer do.
+
+use std::iter;
+
+use super::unwritable::{Unwritable, Written};
+use crate::json::text::excerpt;
+use crate::json::walk::next_member;
+
+/// Follows the closing quote of a key that is no string. It is white space for every other reader, and no message has it.
+pub(super) const KEY_MARK: u8 = b'\n';
+
+#[cold]
+pub(super) fn not_finite(found: f64) -> Unwritable {
+    Unwritable::new(format!("expected a finite number, found {found}"))
+}
+
+#[cold]
+pub(super) fn some_null() -> Unwritable {
+    Unwritable::new("expected a value other than null inside `Some`, found null, which is read as `None`")
+}
+
+/// `key` is a JSON string.
+#[cold]
+pub(super) fn repeated_key(key: &[u8]) -> Unwritable {
+    Unwritable::new(format!("expected each key once, found {} twice", excerpt(&String::from_utf8_lossy(key))))
+}
+
+/// Refuses an unclosed object with two equal keys. A key with a mark differs from the string with its text.
+pub(super) fn check_keys(object: &[u8]) -> Written {
+    let members = iter::successors(next_member(object, 0), |(_, value)| next_member(object, value.end));
+    let mut keys: Vec<_> = members.map(|(key, _)| (object[key.end] == KEY_MARK, &object[key])).collect();
+    keys.sort_unstable();
+    keys.windows(2).find(|pair| pair[0] == pair[1]).map_or(Ok(()), |pair| Err(repeated_key(pair[0].1)))
+}
+
+/// `found` is JSON.
+#[cold]
+pub(super) fn flattened_key(found: &[u8]) -> Unwritable {
+    let found = String::from_utf8_lossy(found);
+    Unwritable::new(format!("the key of a flattened map: expected a string, found {}", excerpt(&found)))
+}
