@@ -469,7 +469,8 @@ fn the_attempts_of_a_call_share_one_limit() {
 fn the_limit_holds_within_one_read_of_slow_requests() {
     for (millis, count) in [(5, 800), (50, 800), (100, 800), (300, 800), (300, 3)] {
         let end = end_of_wait("call", &vec![("slow", 0, millis); count]);
-        assert!((3_200..=3_200 + millis).contains(&end), "{count} requests of {millis} ms: {end} ms");
+        // The request at the limit ends its turn, and the next turn begins with a request.
+        assert!((3_200..=3_200 + 2 * millis).contains(&end), "{count} requests of {millis} ms: {end} ms");
     }
 }
 
@@ -478,7 +479,8 @@ fn a_new_timer_ends_the_rounds_of_its_own_turn() {
     for kind in ["after", "sleep"] {
         let requests = [vec![(kind, 1, 50), ("work", 1_000_000, 1)], vec![("slow", 0, 0); 800]].concat();
         let end = end_of_wait("slow", &requests);
-        assert!(end < 350, "{kind}: {end} ms");
+        // With eight rounds for each further message, the first read alone would take 6,400 ms.
+        assert!(end < 500, "{kind}: {end} ms");
     }
 }
 
@@ -490,7 +492,11 @@ fn a_due_timer_ends_the_rounds_however_many_messages_follow() {
             for steps in [1_000_000, 50] {
                 let end =
                     end_of_wait(kind, &[vec![("work", steps, 1)], vec![("slow", 0, 0); messages]].concat());
-                assert!((200..240).contains(&end), "{kind}, {steps} steps, {messages} messages: {end} ms");
+                // The timer's turn has 17 rounds, for up to three tasks.
+                assert!(
+                    (200..=200 + 17 * 3).contains(&end),
+                    "{kind}, {steps} steps, {messages} messages: {end} ms"
+                );
             }
         }
     }

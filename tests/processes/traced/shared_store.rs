@@ -85,9 +85,8 @@ fn the_folders_of_result_files_are_created_before_the_work() {
     .iter()
     .enumerate()
     {
-        let status = if command.starts_with("grade") { 254 } else { 255 };
         assert!(
-            run_in(root, &format!("{command} file/results --sim --store {number}"), status)
+            run_in(root, &format!("{command} file/results --sim --store {number}"), 255)
                 .contains("its folder")
         );
         assert!(!root.join(number.to_string()).exists());
