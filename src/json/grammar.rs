@@ -1,103 +1,75 @@
 //! Checks the JSON grammar of an array or object, and writes its [tape](super::tape).
-//!
-//! The tokens come from [simd-json's index](super::indexed), or [straight from the text](super::direct).
 
 use std::ops::Range;
+use std::slice;
 
 use super::error::SyntaxError;
-use super::tape::{Entry, Tag, narrow};
+use super::index::Tokens;
+use super::tape::{Entry, Tag, Tape, narrow};
 use super::text::excerpt;
+use super::token::{head_at, is_natural, scalar, string};
 
-/// A position among the tokens of a line. All offsets count from the start of the line.
-pub(super) trait Cursor {
-    /// A check stops before the next value when it has this number of entries.
-    const ENTRIES_MAX: Option<usize>;
+/// The closing bracket outside the outermost value.
+const OUTSIDE: u32 = 0;
 
-    /// The start of the current token.
-    fn at(&self) -> usize;
+/// Checks the array or object at the first token, without its escapes. It can have this number of `levels`.
+///
+/// Writes its entries into the tape from `index` on, and returns the tokens after it.
+#[inline(never)]
+pub(crate) fn check<'t>(
+    tokens: Tokens<'t>,
+    levels: usize,
+    tape: &mut Tape,
+    index: usize,
+) -> Result<&'t [u32], Violation> {
+    // Each entry has a token, and a comma, colon or bracket after it. Only unfinished entries lack the second token.
+    let token_count = tokens.starts.len();
+    let room = tape.room(index, token_count.min(token_count / 2 + levels + 1));
 
-    /// The first byte of the current token, or 0 at the end of the text.
-    fn byte(&self) -> u8;
-
-    /// Steps over a bracket.
-    fn bracket(&mut self);
-
-    /// Steps over a comma or colon.
-    fn separator(&mut self);
-
-    /// Steps over a string, and returns its end.
-    fn string(&mut self) -> Result<usize, Violation>;
-
-    /// Steps over a number, `true`, `false` or `null`, and returns its tag and its end.
-    fn scalar(&mut self) -> Result<(Tag, usize), Violation>;
+    let Tokens { bytes, length, starts } = tokens;
+    let (rest, levels_left) = (starts.iter(), levels);
+    Checker { bytes, length, rest, at: 0, byte: 0, room, count: 0, open: 0, closing: OUTSIDE, levels_left }
+        .nested()
 }
 
-/// The state of a check before a value. Another cursor can continue from it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress {
-    /// The start of the next token.
-    pub(crate) at: usize,
+/// Walks the tokens of one value, without recursion. All methods are inlined, so that the fields stay in registers.
+struct Checker<'t, 'r> {
+    bytes: &'t [u8],
+    length: usize,
+    /// The tokens after the current one.
+    rest: slice::Iter<'t, u32>,
+    /// The start of the current token.
+    at: usize,
+    /// The first byte of the current token, or 0 at the end of the text.
+    byte: u8,
+    room: &'r mut [Entry],
     /// Number of entries that are written.
-    pub(super) count: usize,
+    count: usize,
     /// The index of the innermost open array or object.
     open: usize,
     /// The bracket that closes it. While an entry is open, its `inner` and `end` hold `open` and `closing` of its parent.
     closing: u32,
     /// Number of arrays and objects that can be opened inside the open ones.
-    pub(super) levels_left: usize,
+    levels_left: usize,
 }
 
-/// The closing bracket outside the outermost value.
-const OUTSIDE: u32 = 0;
-
-impl Progress {
-    /// The state before a value at `start`, which can have `depth_max` levels.
-    pub(crate) const fn new(start: usize, depth_max: usize) -> Self {
-        Self { at: start, count: 0, open: 0, closing: OUTSIDE, levels_left: depth_max }
-    }
-}
-
-/// The result of a check that has found no violation.
-pub(super) enum Checked {
-    /// The value is complete, and has this number of entries.
-    Whole(usize),
-    /// The value has more than [`Cursor::ENTRIES_MAX`] entries.
-    Part(Progress),
-}
-
-/// Checks the rest of an array or object, and writes its entries into `room`, after those of `progress`.
-#[inline(always)]
-pub(super) fn check(
-    cursor: impl Cursor,
-    progress: Progress,
-    room: &mut [Entry],
-) -> Result<Checked, Violation> {
-    Checker { cursor, progress, room }.nested()
-}
-
-/// Walks the tokens of one value, without recursion. All methods are inlined, so that the fields stay in registers.
-struct Checker<'a, C> {
-    cursor: C,
-    progress: Progress,
-    room: &'a mut [Entry],
-}
-
-impl<C: Cursor> Checker<'_, C> {
+impl<'t> Checker<'t, '_> {
     #[inline(always)]
-    fn nested(mut self) -> Result<Checked, Violation> {
-        while C::ENTRIES_MAX.is_none_or(|max| self.progress.count < max) {
+    fn nested(mut self) -> Result<&'t [u32], Violation> {
+        self.advance();
+        loop {
             // Step over a value, or into it.
-            if self.cursor.byte() == b'"' {
+            if self.byte == b'"' {
                 self.string(Tag::String)?;
-            } else if self.cursor.byte() == b'{' {
+            } else if self.byte == b'{' {
                 self.open(Tag::Object, b'}')?;
-                if self.cursor.byte() != b'}' {
+                if self.byte != b'}' {
                     self.key()?;
                     continue;
                 }
-            } else if self.cursor.byte() == b'[' {
+            } else if self.byte == b'[' {
                 self.open(Tag::Array, b']')?;
-                if self.cursor.byte() != b']' {
+                if self.byte != b']' {
                     continue;
                 }
             } else {
@@ -105,69 +77,72 @@ impl<C: Cursor> Checker<'_, C> {
             }
 
             // Step to the next value.
-            while self.cursor.byte() != b',' {
+            while self.byte != b',' {
                 self.close()?;
-                if self.progress.closing == OUTSIDE {
-                    return Ok(Checked::Whole(self.progress.count));
+                if self.closing == OUTSIDE {
+                    return Ok(self.rest.as_slice());
                 }
-                self.cursor.bracket();
+                self.advance();
             }
-            self.cursor.separator();
+            self.advance();
             if self.is_in_object() {
                 self.key()?;
             }
         }
-        Ok(Checked::Part(Progress { at: self.cursor.at(), ..self.progress }))
+    }
+
+    #[inline(always)]
+    fn advance(&mut self) {
+        if let Some(&start) = self.rest.next() {
+            self.at = start as usize;
+            self.byte = self.bytes[self.at];
+        } else {
+            (self.at, self.byte) = at_end(self.length);
+        }
     }
 
     #[inline(always)]
     fn is_in_object(&self) -> bool {
-        self.progress.closing == u32::from(b'}')
+        self.closing == u32::from(b'}')
     }
 
     #[inline(always)]
     fn push(&mut self, entry: Entry) {
-        self.room[self.progress.count] = entry;
-        self.progress.count += 1;
+        self.room[self.count] = entry;
+        self.count += 1;
     }
 
     /// Steps over an opening bracket.
     #[inline(always)]
     fn open(&mut self, tag: Tag, closing: u8) -> Result<(), Violation> {
-        let start = self.cursor.at();
-        if self.progress.levels_left == 0 {
-            return Err(Violation::TooDeep(start));
+        if self.levels_left == 0 {
+            return Err(Violation::TooDeep(self.at));
         }
 
-        let entry = Entry {
-            tag,
-            inner: narrow(self.progress.open),
-            start: narrow(start),
-            end: self.progress.closing,
-        };
-        self.progress.open = self.progress.count;
-        self.progress.closing = closing.into();
-        self.progress.levels_left -= 1;
+        let entry = Entry { tag, inner: narrow(self.open), start: narrow(self.at), end: self.closing };
+        self.open = self.count;
+        self.closing = closing.into();
+        self.levels_left -= 1;
         self.push(entry);
-        self.cursor.bracket();
+        self.advance();
         Ok(())
     }
 
     /// Completes the innermost open entry at its closing bracket.
     #[inline(always)]
     fn close(&mut self) -> Result<(), Violation> {
-        let Progress { count, open, closing, .. } = self.progress;
-        if u32::from(self.cursor.byte()) != closing {
+        if u32::from(self.byte) != self.closing {
             let expected = if self.is_in_object() { "`,` or `}`" } else { "`,` or `]`" };
-            return Err(Violation::Token { at: self.cursor.at(), expected });
+            return Err(Violation::Token { at: self.at, expected });
         }
 
-        let entry = &mut self.room[open];
-        self.progress.open = entry.inner as usize;
-        self.progress.closing = entry.end;
-        self.progress.levels_left += 1;
-        entry.inner = narrow(count - open - 1);
-        entry.end = narrow(self.cursor.at() + 1);
+        let inner = narrow(self.count - self.open - 1);
+        let entry = &mut self.room[self.open];
+        self.open = entry.inner as usize;
+        self.closing = entry.end;
+        self.levels_left += 1;
+        entry.inner = inner;
+        entry.end = narrow(self.at + 1);
         Ok(())
     }
 
@@ -177,34 +152,41 @@ impl<C: Cursor> Checker<'_, C> {
         self.expect(b'"', "a key in quotes")?;
         self.string(Tag::Key)?;
         self.expect(b':', "`:`")?;
-        self.cursor.separator();
+        self.advance();
         Ok(())
     }
 
     #[inline(always)]
     fn string(&mut self, tag: Tag) -> Result<(), Violation> {
-        let start = self.cursor.at();
-        let end = self.cursor.string()?;
-        self.push(Entry::new(tag, start..end));
+        let start = self.at;
+        self.advance();
+        self.push(string(self.bytes, tag, start, self.at)?);
         Ok(())
     }
 
     #[inline(always)]
     fn scalar(&mut self) -> Result<(), Violation> {
-        let start = self.cursor.at();
-        let (tag, end) = self.cursor.scalar()?;
-        self.push(Entry::new(tag, start..end));
+        let start = self.at;
+        let head = head_at(self.bytes, start);
+        self.advance();
+        self.push(if is_natural(head, self.at - start) {
+            Entry::new(Tag::Natural, start..self.at)
+        } else {
+            scalar(self.bytes, head, start, self.at)?
+        });
         Ok(())
     }
 
     #[inline(always)]
-    fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
-        if self.cursor.byte() == byte {
-            Ok(())
-        } else {
-            Err(Violation::Token { at: self.cursor.at(), expected })
-        }
+    const fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
+        if self.byte == byte { Ok(()) } else { Err(Violation::Token { at: self.at, expected }) }
     }
+}
+
+/// Returns the token at the end of a text. Only an incomplete value reaches it.
+#[cold]
+const fn at_end(length: usize) -> (usize, u8) {
+    (length, 0)
 }
 
 /// Whether a byte is white space in JSON. `u8::is_ascii_whitespace` also accepts a form feed.

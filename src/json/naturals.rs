@@ -10,22 +10,24 @@ use super::tape::{Entry, Tag, Tree, narrow};
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
 
-/// Returns the length of the array at the start of `text`, if it has only integers of at most 16 digits without a sign.
+/// Returns the bytes and the elements of the array at the start of `text`.
 ///
-/// A comma can have one space after it, as Python writes it. `None` does not mean that the text is invalid.
+/// It has to have only integers of at most 16 digits without a sign. A comma can have one space after it, as Python
+/// writes it. `None` does not mean that the text is invalid.
 #[inline]
-pub(crate) fn naturals_len(text: &[u8]) -> Option<usize> {
+pub(crate) fn naturals_len(text: &[u8]) -> Option<(usize, usize)> {
     match text {
-        [b'[', b']', ..] => Some(2),
+        [b'[', b']', ..] => Some((2, 0)),
         [b'[', b'0'..=b'9' | b' ', ..] => non_empty_len(text),
         _ => None,
     }
 }
 
 #[inline(never)]
-fn non_empty_len(text: &[u8]) -> Option<usize> {
+fn non_empty_len(text: &[u8]) -> Option<(usize, usize)> {
     let mut rest = &text[1..];
     let mut last = [0; BLOCK];
+    let mut count = 1;
     // Each block begins after a comma or the bracket, so blocks are independent.
     loop {
         let block = if let Some(block) = rest.first_chunk() {
@@ -54,9 +56,11 @@ fn non_empty_len(text: &[u8]) -> Option<usize> {
         }
 
         if end != 0 {
+            count += (commas & (end - 1)).count_ones() as usize;
             let end = end.trailing_zeros() as usize;
-            return (block[end] == b']').then(|| text.len() - rest.len() + end + 1);
+            return (block[end] == b']').then(|| (text.len() - rest.len() + end + 1, count));
         }
+        count += commas.count_ones() as usize;
         let last_comma = commas.checked_ilog2()? as usize;
         rest = &rest[last_comma + 1..];
     }
@@ -129,13 +133,14 @@ fn last_digits_len(text: &[u8], start: usize) -> usize {
 mod tests {
     use super::*;
 
-    fn by_definition(text: &str) -> Option<usize> {
+    fn by_definition(text: &str) -> Option<(usize, usize)> {
         let (items, _) = text.strip_prefix('[')?.split_once(']')?;
         let is_natural = |item: &str| {
             let digits = item.strip_prefix(' ').unwrap_or(item);
             digits.len() <= 16 && digits.parse::<u64>().is_ok_and(|number| number.to_string() == digits)
         };
-        (items.is_empty() || items.split(',').all(is_natural)).then_some(items.len() + 2)
+        (items.is_empty() || items.split(',').all(is_natural))
+            .then_some((items.len() + 2, items.split_terminator(',').count()))
     }
 
     #[test]

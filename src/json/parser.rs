@@ -1,18 +1,18 @@
-//! Reads whole lines: simd-json indexes a line, and its tokens become a tape.
+//! Reads a single text: simd-json indexes a copy, and its tokens become a tape.
 
 use std::cell::Cell;
-use std::{fmt, mem};
+use std::fmt;
 
 use super::error::SyntaxError;
-use super::grammar::{Progress, Violation, is_white_space, not_indexed};
-use super::index::Index;
-use super::indexed::check_indexed;
+use super::grammar::{Violation, check, is_white_space, not_indexed};
+use super::index::{Index, PADDING, Tokens};
+use super::scalar::find_invalid_escape;
 use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::{MAX_DEPTH, Text};
 use super::value::Value;
 
 /// Maximum bytes of a short text. Only a longer text reuses the memory of an earlier long text.
-pub(crate) const SHORT_TEXT: usize = 64 * 1024;
+const SHORT_TEXT: usize = 64 * 1024;
 
 /// Runs `read` with the parser of this thread, for a text outside a line.
 #[inline]
@@ -31,15 +31,18 @@ pub(crate) fn with_parser<T>(read: impl FnOnce(&mut Parser) -> T) -> T {
 }
 
 /// Reads one text at a time and reuses its memory.
+#[derive(Default)]
 pub struct Parser {
-    index: Index,
-    tape: Tape,
+    /// simd-json needs a mutable text with padding.
+    copy: Vec<u8>,
+    pub(crate) index: Index,
+    pub(crate) tape: Tape,
 }
 
 impl Parser {
     /// Creates a parser.
     pub fn new() -> Self {
-        Self { index: Index::new(), tape: Tape::default() }
+        Self::default()
     }
 
     /// Frees the memory that a long line needed.
@@ -50,10 +53,19 @@ impl Parser {
         }
     }
 
-    /// Exchanges the parser's memory with that of another reader.
-    pub(crate) const fn swap_memory(&mut self, index: &mut Index, tape: &mut Tape) {
-        mem::swap(&mut self.index, index);
-        mem::swap(&mut self.tape, tape);
+    /// Returns the tokens of a copy of a text, and a tape for them: see [`Index::fill`].
+    #[inline]
+    pub(crate) fn index_copy(&mut self, text: &[u8]) -> Option<(Tokens<'_>, &mut Tape)> {
+        if text.len() <= SHORT_TEXT {
+            self.shrink();
+        } else if text.len() > TEXT_MAX {
+            return None;
+        }
+        self.copy.clear();
+        self.copy.reserve(text.len() + PADDING);
+        self.copy.extend_from_slice(text);
+        self.copy.extend_from_slice(&[0; PADDING]);
+        Some((self.index.fill(&mut self.copy, text.len())?, &mut self.tape))
     }
 
     /// Reads a line that is an object or array.
@@ -74,24 +86,25 @@ impl Parser {
             return Err(SyntaxError::TooLong { length: line.len() });
         }
 
-        if line.len() <= SHORT_TEXT {
-            self.shrink();
-        }
-        self.tape.clear();
-        let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
-        let end = check_indexed(&tokens, Progress::new(0, depth_max), text.escapes, &mut self.tape)
-            .map_err(|violation| violation.explain(text.line))?;
-
-        if let Some(at) = (end..line.len()).find(|&at| !is_white_space(line[at])) {
-            return Err(Violation::Token { at, expected: "the end of the line" }.explain(text.line));
-        }
-        Ok(self.tape.tree(0))
+        let (tokens, tape) = self.index_copy(line).ok_or_else(|| not_indexed(line))?;
+        let checked = check(tokens, depth_max, tape, 0).and_then(|_| check_rest(text, tape.tree()));
+        checked.map_err(|violation| violation.explain(text.line))?;
+        Ok(self.tape.tree())
     }
 }
 
-impl Default for Parser {
-    fn default() -> Self {
-        Self::new()
+/// Checks the escapes of all strings of a value at once, and the text after the value.
+fn check_rest(text: Text<'_>, tree: Tree<'_>) -> Result<(), Violation> {
+    let (line, end) = (text.line.as_bytes(), tree.root.range().end);
+    if text.escapes
+        && let Some(escape) = find_invalid_escape(&line[..end])
+    {
+        let string = tree.inner.partition_point(|entry| entry.range().start < escape) - 1;
+        return Err(Violation::Scalar(tree.inner[string].range()));
+    }
+    match (end..line.len()).find(|&at| !is_white_space(line[at])) {
+        Some(at) => Err(Violation::Token { at, expected: "the end of the line" }),
+        None => Ok(()),
     }
 }
 

@@ -138,7 +138,7 @@ fn nested_len(text: &[u8]) -> usize {
     // The loop below is faster for a short array.
     if let Some(start @ [b'[', b'0'..=b'9', ..]) = text.first_chunk::<WIDTH>()
         && equal(start, &[b']'; WIDTH]) == 0
-        && let Some(length) = naturals_len(text)
+        && let Some((length, _)) = naturals_len(text)
     {
         return length;
     }

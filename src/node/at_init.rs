@@ -6,13 +6,12 @@ use super::cluster::Cluster;
 use super::config::Config;
 use super::context::{Backlog, Context};
 use super::dispatch::{dispatch, recover, run_ready_tasks};
-use super::handler::{Handler, Input, TryOnePass, unexpected_record};
+use super::handler::{Handler, Input, unexpected_record};
 use super::request::Request;
 use super::running::{HandlerBox, Running};
 use crate::assertions::fail_test;
 use crate::store::{BadRecord, Records};
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{OnePass, UnreadLines};
 
 /// Creates a node's handler when `init` arrives, so its state can depend on the node's id and peers.
 ///
@@ -81,23 +80,7 @@ impl<H> Running<H> {
     }
 }
 
-/// Passes unread lines to the handler, once it exists.
-fn try_one_pass<H: Handler>(
-    at_init: &mut HandlerBox<AtInit<H>>,
-    unread: UnreadLines<'_, '_>,
-    cx: &mut Context<'_, AtInit<H>>,
-) -> OnePass {
-    let (Some(running), Some(read)) = (&mut at_init.running, H::__TAKE_OFFER) else {
-        return OnePass::ParseOnly;
-    };
-    let (handler, mut cx) = running.enter(cx);
-    read(handler, unread, &mut cx)
-}
-
 impl<H: Handler> Handler for AtInit<H> {
-    const __TAKE_OFFER: Option<TryOnePass<Self>> =
-        if H::__TAKE_OFFER.is_some() { Some(try_one_pass) } else { None };
-
     fn config() -> Config {
         H::config()
     }

@@ -4,23 +4,15 @@ use serde_core::Deserialize;
 
 use super::config::Config;
 use super::context::Context;
-use super::dispatch::{run_ready_tasks, run_request, takes_next_line};
-use super::handler::{Handler, TryOnePass, unexpected_record};
+use super::handler::{Handler, unexpected_record};
 use super::request::Request;
-use super::running::HandlerBox;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
-use crate::wire::one_pass::{OnePass, UnreadLines};
 
 /// The behaviour of a node whose requests have one type. This is the recommended way to write a node.
 ///
-/// The node reads a request straight into [`Body`](Self::Body), in one pass over its line. All responses, errors and
-/// counters are those of a [`Handler`] that begins with [`request.parse()?`](Request::parse). Each `TypedHandler` is a
-/// `Handler`, so it runs wherever one does. If both traits are in scope, call a method as `TypedHandler::on_init(self, cx)`.
-///
-/// Some lines have only the speed of such a `Handler`: all lines while [`Config::dedup`] or [`Config::chaos`] is on, lines
-/// with unusual white space, bodies that serde buffers, and lines with the `type` and keys of an earlier request that did
-/// not fit. A node that gets responses also reads short requests without nested values in that way, which is faster there.
+/// It is a [`Handler`] that begins with [`request.parse()?`](Request::parse), so it runs wherever one does. If both traits
+/// are in scope, call a method as `TypedHandler::on_init(self, cx)`.
 ///
 #[cfg_attr(feature = "serde", doc = "```")]
 #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
@@ -53,13 +45,12 @@ pub trait TypedHandler: Sized + 'static {
     /// error 12.
     ///
     /// The type has to be `pub` if the handler is. A handwritten `Deserialize` should have no side effects: it can run
-    /// several times for a line, in a buffered type also with invented ids, and for a line that turns out to be no request.
-    /// So the log can have its panic once more than the counters. A collection may get no hint of its size.
+    /// several times for a line, in a buffered type also with invented ids. A collection may get no hint of its size.
     type Body<'a>: Deserialize<'a>;
 
     /// Handles a request whose body is read: see [`Handler::on_request`].
     ///
-    /// `request` has the sender, and is needed to respond. Its methods for single fields work too, but parse the line again.
+    /// `request` has the sender, and is needed to respond. Its methods for single fields work too.
     ///
     /// # Errors
     /// The error is sent as the response.
@@ -106,8 +97,7 @@ pub trait TypedHandler: Sized + 'static {
 
 #[diagnostic::do_not_recommend]
 impl<H: TypedHandler> Handler for H {
-    const __TAKE_OFFER: Option<TryOnePass<Self>> = Some(try_one_pass);
-
+    #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         TypedHandler::on_request(self, request.parse()?, request, cx)
     }
@@ -135,43 +125,4 @@ impl<H: TypedHandler> Handler for H {
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         TypedHandler::recover(self, record)
     }
-}
-
-/// Reads requests in one pass, and runs the handler and the ready tasks for each.
-///
-/// It leaves all other work to [`line_handler`](super::dispatch::line_handler): `init`, responses, and the boundary.
-#[inline(never)]
-fn try_one_pass<H: TypedHandler>(
-    handler: &mut HandlerBox<H>,
-    unread: UnreadLines<'_, '_>,
-    cx: &mut Context<'_, H>,
-) -> OnePass {
-    if cx.core.boundary.is_on() {
-        return OnePass::ParseAndLearn;
-    }
-    if cx.core.cluster.is_none() {
-        return OnePass::ParseOnly;
-    }
-
-    unread.take(
-        #[inline(always)]
-        |body, envelope| {
-            // The previous request can have switched the boundary on.
-            if cx.core.boundary.is_on() || !cx.core.is_receiver(envelope) || envelope.body.kind == "init" {
-                return OnePass::ParseAndLearn;
-            }
-            cx.core.writer.counters.lines += 1;
-            cx.core.writer.record_received(envelope, true);
-            run_request(envelope, cx, |request, cx| {
-                <H as TypedHandler>::on_request(
-                    handler,
-                    body.take().expect("the line has a body"),
-                    request,
-                    cx,
-                )
-            });
-            run_ready_tasks(handler, cx);
-            if takes_next_line(handler, cx) { OnePass::Handled } else { OnePass::OutputFull }
-        },
-    )
 }

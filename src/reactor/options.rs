@@ -46,9 +46,6 @@ pub struct Options {
     ///
     /// Lines of other threads and of `eprintln!` can overtake a batch.
     pub buffer_log: bool,
-    /// Whether a line with the form of an earlier line is read by a template, and a request of a
-    /// [`TypedHandler`](crate::TypedHandler) in one pass. If `false`, simd-json indexes each line. This changes only the speed.
-    pub templates: bool,
     /// Whether the node's thread writes each `HashMap` and `HashSet` in sorted order. If `false`, writing a large table is
     /// faster, but equal tables can have different texts. Then a `cas` of a stored set can fail, and a seed may not repeat a
     /// test.
@@ -57,7 +54,7 @@ pub struct Options {
 
 impl Default for Options {
     /// Lines of up to 64 MiB, 5 seconds to drain, reports every 10 seconds, no trace, the [data folder](data_folder) from
-    /// the environment, a logger at level `info`, the panic hook, templates, and sorted hash tables. The log is buffered if
+    /// the environment, a logger at level `info`, the panic hook, and sorted hash tables. The log is buffered if
     /// the environment has `MESSENGER_BUFFER_LOG=1`.
     fn default() -> Self {
         Self {
@@ -70,7 +67,6 @@ impl Default for Options {
             log_panics: true,
             buffer_log: env::var_os("MESSENGER_BUFFER_LOG")
                 .is_some_and(|value| value == "1" || value == "true"),
-            templates: true,
             sort_tables: true,
         }
     }

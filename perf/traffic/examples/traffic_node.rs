@@ -1,4 +1,4 @@
-//! `traffic_node [--parse] [--no-templates] [--untimed] KIND` runs the handler for a kind of traffic in a node of this crate.
+//! `traffic_node [--parse] [--untimed] KIND` runs the handler for a kind of traffic in a node of this crate.
 //!
 //! It is a `TypedHandler`, or with `--parse` a `Handler` that calls `request.parse()`.
 //! With `--untimed`, a slow node does the same work as a fast one: it makes no periodic report of its metrics.
@@ -18,8 +18,7 @@ const RARE_FAULTS: &str = "drop=1e-12,duplicate=1e-12";
 
 fn main() -> Result<(), Box<dyn Error>> {
     let kind = Kind::named(&env::args().skip(1).last().unwrap_or_default())?;
-    let templates = !has_flag("--no-templates");
-    let mut options = Options { log_level: None, templates, ..Options::default() };
+    let mut options = Options { log_level: None, ..Options::default() };
     if has_flag("--untimed") {
         options.stats_interval = Duration::MAX;
     }

@@ -6,14 +6,12 @@ use serde_core::de::{self, Deserialize};
 use serde_core::ser::{Serialize, SerializeMap as _, SerializeSeq as _};
 
 use super::name::EXACT;
-use super::pass_body::BodyPass;
 use super::probe::Probe;
 use super::read::Reader;
 use super::read_body::BodyReader;
 use super::transcode::transcode;
 use super::type_names::is_same_type;
 use super::write::{RECORD, VALUE, Writer};
-use crate::json::pass::Pass;
 use crate::json::value::{Integer, Kind, OwnedValue, Value};
 
 /// This crate's serializer writes the value byte for byte. Other serializers get the value by its type.
@@ -116,10 +114,7 @@ impl<'de> Deserialize<'de> for OwnedValue {
 
 #[inline(always)]
 fn is_our_reader<D>() -> bool {
-    is_same_type::<D, Reader<'_, '_>>()
-        || is_same_type::<D, BodyReader<'_, '_>>()
-        || is_same_type::<D, &mut Pass<'_, '_>>()
-        || is_same_type::<D, &mut BodyPass<'_, '_>>()
+    is_same_type::<D, Reader<'_, '_>>() || is_same_type::<D, BodyReader<'_, '_>>()
 }
 
 const BUFFERED: &str = "a `Value` cannot borrow from another library's reader, or from serde's buffer for `tag`, \

@@ -2,7 +2,7 @@
 //!
 //! The deserializer reads a [tape](super::tape), and borrows from its text. If a key is repeated, only the last one is
 //! read. Integers that are out of range, and strings with half of a surrogate pair, are errors. The untyped readers follow
-//! the same rules. `pass_body` and `pass_value` read a request without a tape, and give up at any doubt.
+//! the same rules.
 //!
 //! [`Value`] and [`OwnedValue`](super::value::OwnedValue) read and write themselves byte for byte. This works only with
 //! this module's serializer and deserializer, which they recognize by the names of their types. With others, they pass
@@ -11,14 +11,11 @@
 mod buffered;
 mod error;
 mod exact;
-mod find_type;
 mod key;
 mod locate;
 mod missing;
 mod name;
 mod nan;
-mod pass_body;
-mod pass_value;
 mod probe;
 mod read;
 mod read_body;
@@ -47,7 +44,6 @@ use self::error::{Error, Expected};
 use self::locate::{explain, superseded};
 pub(crate) use self::missing::read_missing;
 use self::nan::read_with_nans;
-pub(crate) use self::pass_body::BodyPass;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::{BodyReader, TypeField};
@@ -60,7 +56,6 @@ pub(crate) use self::variants::lacks_variant;
 pub(crate) use self::write::write_value;
 pub(crate) use self::write_body::{write_body, write_fields, write_variant};
 use super::error::SchemaError;
-use super::members::Members;
 use super::parser::with_parser;
 use super::tape::{Entry, Tag, Tree};
 use super::text::Text;
@@ -151,7 +146,7 @@ impl<'de> Parsed<'de, '_> {
 #[inline]
 pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     line: &Text<'de>,
-    members: &Members<'de>,
+    members: &Tree<'de>,
     kind: &str,
 ) -> Result<T, SchemaError> {
     let mut attempt = Attempt::default();
@@ -217,7 +212,7 @@ fn after_error<'de, T: Deserialize<'de>>(
         return ControlFlow::Break(Ok(value));
     }
     ControlFlow::Continue(
-        match keys_to_skip(body.source, body.members.body(), "body", Some(body.kind), error) {
+        match keys_to_skip(body.source, body.members.root, "body", Some(body.kind), error) {
             Ok(superseded) => Attempt { superseded, first_error: None },
             Err(error) => {
                 Attempt { superseded: body.source.superseded.to_vec(), first_error: Some(Box::new(error)) }

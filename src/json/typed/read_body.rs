@@ -1,10 +1,8 @@
 //! Reads bodies of messages by the positions of their members.
-//!
-//! A template has already found these positions, so a typed message needs no second walk through its body.
 
 use std::hash::BuildHasher as _;
 use std::marker::PhantomData;
-use std::{slice, vec};
+use std::vec;
 
 use foldhash::fast::FixedState;
 use serde_core::de::value::StrDeserializer;
@@ -17,15 +15,14 @@ use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use super::type_names::{buffers, is_buffer};
-use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
-use crate::json::tape::Tree;
+use crate::json::tape::{Pairs, Tree};
 use crate::json::text::Text;
 use crate::json::value::Value;
 
 #[derive(Clone, Copy)]
 pub(super) struct BodyReader<'de, 't> {
     pub(super) source: &'t Source<'de, 't>,
-    pub(super) members: &'t Members<'de>,
+    pub(super) members: &'t Tree<'de>,
     /// The type of the message.
     pub(super) kind: &'t str,
     pub(super) type_field: TypeField,
@@ -72,7 +69,7 @@ impl<'de> BodyReader<'de, '_> {
             members.resize(types.len(), (Text { line: "\"type\"", escapes: false }, value));
         }
         if has_others {
-            members.extend(Visible { source, members: self.members.iter(), fields: &[] });
+            members.extend(Visible { source, members: self.members.pairs(), fields: &[] });
         }
         let members = BodyMembers { source, members: members.into_iter(), value: Tree::EMPTY };
         read(Probe { kind: self.kind, ids: &ids, members })
@@ -89,7 +86,7 @@ impl<'de> BodyReader<'de, '_> {
     /// Hashes the keys, each with the kind of its value. Their order does not change the hash.
     fn hash_of_keys(self) -> u64 {
         let text = self.source.text;
-        let keys = self.members.iter().map(|(key, value)| {
+        let keys = self.members.pairs().map(|(key, value)| {
             (&text.line.as_bytes()[key.range()], Value::at(text, value.root).kind() as u8)
         });
         keys.fold(0, |sum, key| FixedState::default().hash_one(key).wrapping_add(sum))
@@ -98,14 +95,13 @@ impl<'de> BodyReader<'de, '_> {
     #[inline]
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
         let source = self.source;
-        let result = match self.members {
-            Members::Templated(layout, slots) if source.superseded.is_empty() && !has_reserved(fields) => {
-                let members = Unreserved { fields: layout.unreserved.iter(), slots };
-                visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
-            }
-            _ => self.visit_visible(fields, visitor),
+        let result = if source.superseded.is_empty() && !has_reserved(fields) {
+            let members = Unreserved { text: source.text, members: self.members.pairs() };
+            visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
+        } else {
+            self.visit_visible(fields, visitor)
         };
-        result.map_err(|error| error.at(self.source.address(self.members.body()), true))
+        result.map_err(|error| error.at(self.source.address(self.members.root), true))
     }
 
     #[inline(never)]
@@ -114,12 +110,12 @@ impl<'de> BodyReader<'de, '_> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let members = Visible { source: self.source, members: self.members.iter(), fields };
+        let members = Visible { source: self.source, members: self.members.pairs(), fields };
         visitor.visit_map(BodyMembers { source: self.source, members, value: Tree::EMPTY })
     }
 
     fn text(self) -> &'de str {
-        &self.source.text.line[self.members.body().range()]
+        &self.source.text.line[self.members.root.range()]
     }
 }
 
@@ -129,7 +125,7 @@ impl<'de> BodyReader<'de, '_> {
     clippy::needless_bitwise_bool,
     reason = "the compiler evaluates only a loop with one name and no early exit"
 )]
-pub(super) fn has_reserved(fields: &[&str]) -> bool {
+fn has_reserved(fields: &[&str]) -> bool {
     let has = |name| fields.iter().fold(false, |has, &field| has | (field == name));
     has("type") || has("msg_id") || has("in_reply_to")
 }
@@ -140,7 +136,7 @@ type Member<'de> = (Text<'de>, Tree<'de>);
 /// The members that a struct gets: `type`, `msg_id` and `in_reply_to` only if it has these fields.
 struct Visible<'de, 't> {
     source: &'t Source<'de, 't>,
-    members: Iter<'de>,
+    members: Pairs<'de>,
     fields: &'static [&'static str],
 }
 
@@ -152,7 +148,7 @@ impl<'de> Iterator for Visible<'de, '_> {
         let text = self.source.text;
         loop {
             let (key, value) = self.members.next()?;
-            let is_hidden = reserved_name(text, key).is_some_and(|name| !self.fields.contains(&name));
+            let is_hidden = key.reserved().is_some_and(|field| !self.fields.contains(&field.name()));
             if !is_hidden && !self.source.is_superseded(key) {
                 return Some((Text { line: text.get(key.range())?, ..text }, value));
             }
@@ -160,10 +156,10 @@ impl<'de> Iterator for Visible<'de, '_> {
     }
 }
 
-/// The [`Visible`] members for most structs, which a template has as a list.
+/// The [`Visible`] members for most structs.
 struct Unreserved<'de> {
-    fields: slice::Iter<'de, Field>,
-    slots: &'de Slots,
+    text: Text<'de>,
+    members: Pairs<'de>,
 }
 
 impl<'de> Iterator for Unreserved<'de> {
@@ -171,12 +167,12 @@ impl<'de> Iterator for Unreserved<'de> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<Member<'de>> {
-        let field = self.fields.next()?;
-        Some((Text { line: &field.name, escapes: false }, self.slots.value(field)))
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        self.fields.size_hint()
+        loop {
+            let (key, value) = self.members.next()?;
+            if key.reserved().is_none() {
+                return Some((Text { line: self.text.get(key.range())?, ..self.text }, value));
+            }
+        }
     }
 }
 
@@ -201,11 +197,6 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
     #[inline(always)]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
         Reader::new(self.source, &self.value).read_part(seed)
-    }
-
-    #[inline]
-    fn size_hint(&self) -> Option<usize> {
-        self.members.size_hint().1
     }
 
     /// The default method is not inlined.

@@ -15,7 +15,7 @@ use crate::node::executor::cancellation::cancelled;
 use crate::node::executor::handle::Handle;
 use crate::node::executor::shared::{Command, Shared};
 use crate::node::executor::waiters::{Completion, UnsentCall, WaiterKey, Work};
-use crate::node::output::fields::{NewBody, builder};
+use crate::node::output::fields::{BodyKind, NewBody, builder};
 use crate::rpc::retry::Policy;
 
 impl<H: 'static> Handle<H> {
@@ -62,6 +62,14 @@ impl<H: 'static> WaitingCall<H> {
         Self { node: node.clone(), request }
     }
 
+    /// A call of [`kv`](crate::kv). `kind` is not empty.
+    #[inline(always)]
+    pub(crate) fn of_service(node: &Handle<H>, service: &str, kind: &'static str) -> Self {
+        let mut call = Self::new(node, service, |body| body.kind = BodyKind::Constant(kind));
+        call.request.is_of_kv = true;
+        call
+    }
+
     /// Sets attempts and timeouts. The default is one attempt of 1 s.
     pub fn policy(mut self, policy: Policy) -> Self {
         self.request.policy = policy;
@@ -84,13 +92,11 @@ impl<H: fmt::Debug> fmt::Debug for WaitingCall<H> {
 
 impl<H: 'static> IntoFuture for WaitingCall<H> {
     type Output = Result<OwnedReply, CallError>;
-    // Rustdoc shows this type, so programs can name it. Its box is the only allocation of a call.
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output>>>;
+    type IntoFuture = CallFuture<H>;
 
-    fn into_future(self) -> Self::IntoFuture {
-        // With the allocation first, the future is written in place.
-        let call = Box::write(Box::new_uninit(), PendingCall(Awaited::new(self.node.shared, self.request)));
-        Box::<PendingCall<H>>::into_pin(call)
+    #[inline(always)]
+    fn into_future(self) -> CallFuture<H> {
+        CallFuture(Awaited::new(self.node.shared, self.request))
     }
 }
 
@@ -106,9 +112,16 @@ impl NewWork for Box<UnsentCall> {
 }
 
 /// The future of a call. Its first poll queues the request. If it is dropped before the result, the call is cancelled.
-struct PendingCall<H>(Awaited<H, Box<UnsentCall>>);
+#[must_use = "a call is sent by `.await`"]
+pub struct CallFuture<H>(Awaited<H, Box<UnsentCall>>);
 
-impl<H> Future for PendingCall<H> {
+impl<H> fmt::Debug for CallFuture<H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CallFuture").finish_non_exhaustive()
+    }
+}
+
+impl<H> Future for CallFuture<H> {
     type Output = Result<OwnedReply, CallError>;
 
     #[inline(always)]
