@@ -1,8 +1,8 @@
 //! Reads one line: checks the envelope and finds its fields and the value to echo.
 //!
-//! `cargo bench --bench parse`. A node reads nearly all lines by a template of an earlier line, and the others by
-//! simd-json's index. They are compared with simd-json's tape, which would still have to be searched, and with
-//! `serde_json` and `sonic-rs`, which read into borrowed structs.
+//! `cargo bench --bench parse`. The line is copied and indexed alone, as in `Node::handle_line`. That is compared with
+//! simd-json's tape, which would still have to be searched, and with `serde_json` and `sonic-rs`, which read into borrowed
+//! structs. `cargo bench --bench node` reads many lines at once.
 
 mod settings;
 
@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::hint::black_box;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use messenger::internals::{self, Parser, Templates, UncheckedEnvelope};
+use messenger::internals::{self, Parser, UncheckedEnvelope};
 use messenger::wire::lines::Line;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -49,19 +49,8 @@ fn read_a_line(criterion: &mut Criterion) {
             let internals::Envelope { src, body, .. } = message;
             black_box((src, &body.kind, body.msg_id, body.get("echo")));
         };
-        // In a node's buffer, another line follows.
-        let lines = format!("{line}\n{line}\n");
-        let mut templates = Templates::new();
-        templates.learn(&mut Parser::new(), Line::first_of(lines.as_bytes(), line.len()));
-        group.bench_function(BenchmarkId::new("messenger, by template", size), |bencher| {
-            bencher.iter(|| {
-                let line = Line::first_of(black_box(lines.as_bytes()), line.len());
-                look(&templates.read(line).unwrap());
-            });
-        });
-
         let mut parser = Parser::new();
-        group.bench_function(BenchmarkId::new("messenger, by index", size), |bencher| {
+        group.bench_function(BenchmarkId::new("messenger", size), |bencher| {
             bencher.iter(|| {
                 let line = Line::new(black_box(line.as_bytes()));
                 look(&UncheckedEnvelope::parse(&mut parser, line).unwrap().check().unwrap());

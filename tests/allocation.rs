@@ -177,7 +177,7 @@ mod typed {
     }
 
     #[test]
-    fn an_echo_in_one_pass_allocates_nothing() {
+    fn the_echo_of_a_typed_handler_allocates_nothing() {
         let line =
             |body: &str| format!("{{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{{{body},\"msg_id\":1}}}}\n");
         let mut node = Node::new(Echo, Config::default());

@@ -1,5 +1,4 @@
-//! A node handles each kind of traffic in `perf/traffic`, without pipes: in one pass, with templates, and with
-//! simd-json alone.
+//! A node handles each kind of traffic in `perf/traffic`, without pipes: as a `TypedHandler`, and with `request.parse()`.
 //!
 //! `cargo bench -p traffic-bench`. `perf/traffic/run` compares the same kinds with other libraries.
 
@@ -18,38 +17,28 @@ use traffic::store::{Store, Untagged};
 fn handle_traffic(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("traffic");
     for kind in Kind::all() {
-        // Enough requests that learning their templates hardly counts.
+        // Enough requests that the growth of buffers hardly counts.
         let requests = 2 * kind.requests;
         let input = kind.lines(requests);
         group.throughput(Throughput::Elements(requests as u64));
-        group.bench_function(BenchmarkId::new(kind.name, "one pass"), |bencher| match kind.handler {
-            Handler::Exercises => measure(bencher, || Typed(State::default()), true, &input),
-            Handler::Store => measure(bencher, || Typed(Store::default()), true, &input),
-            Handler::Untagged => measure(bencher, || Typed(Untagged), true, &input),
+        group.bench_function(BenchmarkId::new(kind.name, "typed"), |bencher| match kind.handler {
+            Handler::Exercises => measure(bencher, || Typed(State::default()), &input),
+            Handler::Store => measure(bencher, || Typed(Store::default()), &input),
+            Handler::Untagged => measure(bencher, || Typed(Untagged), &input),
         });
-        for (name, has_templates) in [("templates", true), ("simd-json", false)] {
-            group.bench_function(BenchmarkId::new(kind.name, name), |bencher| match kind.handler {
-                Handler::Exercises => measure(bencher, State::default, has_templates, &input),
-                Handler::Store => measure(bencher, Store::default, has_templates, &input),
-                Handler::Untagged => measure(bencher, || Untagged, has_templates, &input),
-            });
-        }
+        group.bench_function(BenchmarkId::new(kind.name, "parse"), |bencher| match kind.handler {
+            Handler::Exercises => measure(bencher, State::default, &input),
+            Handler::Store => measure(bencher, Store::default, &input),
+            Handler::Untagged => measure(bencher, || Untagged, &input),
+        });
     }
     group.finish();
 }
 
-fn measure<H: messenger::Handler>(
-    bencher: &mut Bencher<'_>,
-    handler: fn() -> H,
-    has_templates: bool,
-    input: &str,
-) {
+fn measure<H: messenger::Handler>(bencher: &mut Bencher<'_>, handler: fn() -> H, input: &str) {
     // The replies in the input match only the calls of a new node.
     let new_node = || {
         let mut node = Node::new(handler(), State::config());
-        if !has_templates {
-            node.disable_templates();
-        }
         node.handle_bytes(Instant::START, format!("{}\n", INIT.trim_end()).as_bytes());
         node
     };

@@ -5,7 +5,7 @@
 //! needs only the first stage. It sets the maximum depth to zero. Then the second stage stops at the opening bracket and
 //! changes nothing.
 //!
-//! simd-json does not promise that, so its version is pinned, and `tests/json/first_stage.rs` checks it.
+//! simd-json does not promise that, so its version is pinned, and the tests below check it.
 
 use std::fmt;
 
@@ -77,5 +77,83 @@ impl Default for Index {
 impl fmt::Debug for Index {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Index").finish_non_exhaustive()
+    }
+}
+
+/// What this module needs of simd-json beyond its documentation. `.ci/run back_ends` runs these tests with each back end.
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the starts of the tokens. Checks that the text and its padding stay unchanged.
+    fn tokens(text: &[u8]) -> Option<Vec<u32>> {
+        let original = [text, &b"\"\\1".repeat(PADDING)].concat();
+        let mut padded = original.clone();
+        let starts = Index::default().fill(&mut padded, text.len()).map(|tokens| tokens.starts.to_vec());
+        assert_eq!(padded, original);
+        starts
+    }
+
+    /// Finds the tokens byte by byte. Returns `None` for a broken string.
+    fn by_definition(text: &[u8]) -> Option<Vec<u32>> {
+        let (mut starts, mut in_string, mut is_escaped, mut in_word) = (Vec::new(), false, false, false);
+        for (at, &byte) in (0..).zip(text) {
+            let is_quote = byte == b'"' && !is_escaped;
+            is_escaped = byte == b'\\' && !is_escaped;
+            if in_string {
+                (byte >= b' ').then_some(())?;
+                in_string = !is_quote;
+                continue;
+            }
+
+            let is_space = b" \t\r\n".contains(&byte);
+            let is_word = !is_space && !is_quote && !b"{}[]:,".contains(&byte);
+            if !is_space && !(is_word && in_word) {
+                starts.push(at);
+            }
+            (in_string, in_word) = (is_quote, is_word);
+        }
+        (!in_string).then_some(starts)
+    }
+
+    #[test]
+    fn all_lines_get_their_tokens_and_stay_unchanged() {
+        let text = b" {\"a\\n\":[-1.5e3, true]}\n\"\\u0041\" x\n{}\n";
+        assert_eq!(tokens(text).unwrap(), [1, 2, 7, 8, 9, 15, 17, 21, 22, 24, 33, 35, 36]);
+    }
+
+    #[test]
+    fn each_byte_is_classified_at_each_position_of_a_block() {
+        for byte in 0..=127 {
+            for spaces in 0..70 {
+                for (before, after) in [("1", "1"), ("\"a", "\""), ("\"\\", "\""), ("\"\"", ""), ("\\", "")] {
+                    let text = format!("[{:spaces$}{before}{}{after}]\n", "", char::from(byte));
+                    assert_eq!(tokens(text.as_bytes()), by_definition(text.as_bytes()), "{text:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_string_that_continues_in_the_next_line_is_refused() {
+        assert_eq!(tokens(b"{\"a\n\":1}\n"), None);
+    }
+
+    #[test]
+    fn invalid_utf_8_is_refused_at_each_position() {
+        for spaces in 0..140 {
+            let before = format!("[{:spaces$}\"", "");
+            assert!(tokens(&[before.as_bytes(), "é\"]".as_bytes()].concat()).is_some());
+            for wrong in [&b"\xc3\"]"[..], b"\xff\"]", b"\"]\xc3"] {
+                assert_eq!(tokens(&[before.as_bytes(), wrong].concat()), None, "{spaces}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_text_has_to_begin_with_a_bracket() {
+        for text in ["", " \n", "\"\\n\"", "1 {}", "\x0c{}"] {
+            assert_eq!(tokens(text.as_bytes()), None, "{text:?}");
+        }
     }
 }

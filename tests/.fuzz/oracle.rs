@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use messenger::internals::MAX_DEPTH;
-use messenger::internals::{Envelope, Parser, Templates, UncheckedEnvelope};
+use messenger::internals::{Envelope, Parser, UncheckedEnvelope};
 use messenger::json::value::{Integer, Value};
 use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;
@@ -21,7 +21,7 @@ use messenger::wire::out::OutBuffer;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// Checks the first line of `input` and variations of it, which its template almost matches.
+/// Checks the first line of `input` and variations of it.
 ///
 /// Each further line is an edit: a position, a number of bytes to remove, and the bytes to insert.
 pub fn check_similar_lines(input: &[u8]) {
@@ -38,10 +38,9 @@ pub fn check_similar_lines(input: &[u8]) {
     check_stream(&stream, stream.len());
 }
 
-/// Checks the first line of `input` as the last element of an array in a known template.
+/// Checks the first line of `input` as the last element of an array.
 ///
-/// The reader takes the first 64 entries of the array straight from the text, and all others from an index. So the number of
-/// `earlier` elements decides where in the text it changes between them.
+/// The number of `earlier` elements decides its place in simd-json's blocks.
 pub fn check_element(input: &[u8], earlier: usize) {
     let line = |array: &[u8]| {
         [br#"{"src":"c","dest":"n","body":{"type":"echo","echo":"#, array, br#","msg_id":1}}"#].concat()
@@ -51,21 +50,12 @@ pub fn check_element(input: &[u8], earlier: usize) {
     let (known, line) = (line(b"[]"), line(&array));
     let stream = [&known, &line, b" ".repeat(64).as_slice()].join(&b'\n');
     check_stream(&stream, stream.len());
-
-    // If the template refused a valid array, the node would parse the line whole and still respond correctly.
-    if serde_json::from_slice::<&RawValue>(&array).is_ok_and(|array| depth(array.get()) <= MAX_DEPTH - 2) {
-        let mut templates = Templates::new();
-        templates.learn(&mut Parser::new(), Line::first_of(&stream, known.len()));
-        let is_read = templates.read(Line::first_of(&stream[known.len() + 1..], line.len())).is_some();
-        assert!(is_read, "{}: refused by its template", String::from_utf8_lossy(&line));
-    }
 }
 
-/// Checks all lines of `input`, which arrive in reads of `step` bytes, with and without templates.
+/// Checks all lines of `input`, which arrive in reads of `step` bytes.
 pub fn check_stream(input: &[u8], step: usize) {
     let (mut node, mut out) = node();
-    let (mut without_templates, _) = self::node();
-    without_templates.disable_templates();
+    let (mut of_bytes, _) = self::node();
     let mut path = LinePath::new();
     let mut lines = LineBuffer::new(1 << 20);
     let mut expected = input.split(|&x| x == b'\n');
@@ -82,10 +72,10 @@ pub fn check_stream(input: &[u8], step: usize) {
             assert_eq!(Some(line.bytes()), expected.next());
             answers.append(&mut path.check(line));
         }
-        let output = without_templates.handle_bytes(Instant::START, chunk);
+        let output = of_bytes.handle_bytes(Instant::START, chunk);
         assert_eq!(String::from_utf8_lossy(output), String::from_utf8_lossy(&answers));
 
-        // The node reads all lines together. Templates find their ends.
+        // The node reads all lines together.
         let mut is_done = false;
         while !is_done {
             is_done = node.handle_lines(Instant::START, &mut lines, &mut out);
@@ -104,7 +94,6 @@ pub fn check_stream(input: &[u8], step: usize) {
 
 struct LinePath {
     parser: Parser,
-    templates: Templates,
     node: Node<Messenger>,
     out: OutBuffer,
 }
@@ -122,7 +111,7 @@ fn node() -> (Node<Messenger>, OutBuffer) {
 impl LinePath {
     fn new() -> Self {
         let (node, out) = node();
-        Self { parser: Parser::new(), templates: Templates::new(), node, out }
+        Self { parser: Parser::new(), node, out }
     }
 
     /// Checks a line. Returns the node's response.
@@ -130,12 +119,7 @@ impl LinePath {
         let text = line.bytes().to_vec();
         let reference = Reference::read(&text);
         check_unchecked(&mut self.parser, line, &reference);
-        // By the templates of earlier lines, then also by its own.
-        check_envelope(&mut self.templates, line, &reference);
-        if UncheckedEnvelope::parse(&mut self.parser, line).is_ok_and(|unchecked| unchecked.check().is_ok()) {
-            self.templates.learn(&mut self.parser, line);
-            check_envelope(&mut self.templates, line, &reference);
-        }
+        check_envelope(&mut self.parser, line, &reference);
 
         self.node.handle_line(Instant::START, line, &mut self.out);
         let answers = std::str::from_utf8(self.out.waiting()).unwrap().to_owned();
@@ -157,11 +141,12 @@ impl LinePath {
     }
 }
 
-/// Checks the fields of a line that a template can read.
-fn check_envelope(templates: &mut Templates, line: Line<'_>, reference: &Reference<'_>) {
-    let Some(Envelope { src, dest, body, .. }) = templates.read(line) else { return };
+/// Checks the fields of a line that is a message.
+fn check_envelope<'a>(parser: &'a mut Parser, line: Line<'a>, reference: &Reference<'_>) {
+    let Ok(unchecked) = UncheckedEnvelope::parse(parser, line) else { return };
+    let Ok(Envelope { src, dest, body, .. }) = unchecked.check() else { return };
     let shown = String::from_utf8_lossy(line.bytes());
-    let Reference::Parts(Some(parts)) = reference else { panic!("{shown}: read by a template") };
+    let Reference::Parts(Some(parts)) = reference else { return };
     assert_eq!(Some(src), string(parts.top("src")), "{shown}");
     assert_eq!(Some(dest), string(parts.top("dest")), "{shown}");
     assert_eq!(Some(&body.kind), string(parts.in_body("type")).as_ref(), "{shown}");

@@ -32,7 +32,7 @@ fn line(body: &str) -> Vec<u8> {
     format!("{{\"src\":\"n1\",\"dest\":\"n1\",\"body\":{body}}}\n").into()
 }
 
-/// Returns the body as `T` has read it, or the text of the error. The second line has a template.
+/// Returns the body as `T` has read it, or the text of the error. The second line uses the result of the probe.
 fn read<T: DeserializeOwned + Serialize + 'static>(body: &str) -> Value {
     let mut node = Node::new(Mirror::<T>(PhantomData), Config::default());
     node.handle_bytes(Instant::START, &line(INIT));

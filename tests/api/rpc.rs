@@ -45,7 +45,6 @@ fn proxy_returns_the_whole_reply() {
     assert!(node(&cluster).is_idle());
 }
 
-/// The first line of each form is parsed, and a template reads the second.
 #[test]
 fn a_forwarded_body_loses_only_its_ids_and_outer_white_space() {
     for (inner, members) in [

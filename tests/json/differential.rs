@@ -157,7 +157,7 @@ proptest! {
             mutate(&mut bytes, mutation);
         }
         check_stream(&bytes, step);
-        // The same after the original lines, which leave a template.
+        // The same after the original lines.
         bytes.splice(..0, (lines + "\n").bytes());
         bytes.push(b'\n');
         check_stream(&bytes, step);
@@ -199,7 +199,7 @@ proptest! {
         check_stream(&bytes, step);
     }
 
-    /// The lines share a template, and its slots share an index.
+    /// The lines and their values share an index.
     #[test]
     #[ignore = "slow"]
     fn lines_with_several_nested_values_are_read_as_by_serde_json(values in vec((value(), value(), value()), 1..20)) {
@@ -211,7 +211,7 @@ proptest! {
         check_stream(lines.concat().as_bytes(), 1 << 16);
     }
 
-    /// The first line teaches the template. The others have other values in a short array, or a mutation.
+    /// The lines have different values in a short array, or a mutation.
     #[test]
     fn short_nested_values_are_read_as_by_serde_json(
         slots in vec((string(), number(), prop_oneof![number(), value()]), 2..12),
@@ -228,7 +228,7 @@ proptest! {
 
     #[test]
     #[ignore = "slow"]
-    fn values_are_read_as_by_serde_json_wherever_the_index_takes_over(
+    fn values_are_read_as_by_serde_json_at_each_place_in_a_block(
         value in value(),
         mutations in vec(mutation(), 0..2),
     ) {
@@ -280,7 +280,7 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
 }
 
 #[test]
-fn the_index_takes_over_at_each_token() {
+fn each_token_is_read_at_several_places_in_a_block() {
     for value in [r#"{"a":[[],{},-1.5],"\n": {"b":"\""}}"#, "[[ ],{ },  1 ]", r#"[{"a":1],2]"#, "[[1,],2]"] {
         for earlier in 50..66 {
             check_element(value.as_bytes(), earlier);
@@ -288,7 +288,6 @@ fn the_index_takes_over_at_each_token() {
     }
 }
 
-/// Also with a template of an earlier line.
 #[test]
 fn nesting_at_the_limit_is_read_as_by_serde_json() {
     for depth in [1, MAX_DEPTH - 2, MAX_DEPTH - 1] {

@@ -1,7 +1,7 @@
 //! Tests of the parser and of typed messages. `cargo test --test json typed::` runs one file.
 
-#[path = "../.fuzz/one_pass_oracle.rs"]
-mod one_pass_oracle;
+#[path = "../.fuzz/bodies_oracle.rs"]
+mod bodies_oracle;
 #[path = "../.fuzz/oracle.rs"]
 mod oracle;
 #[path = "../support/recorded.rs"]
@@ -11,5 +11,5 @@ mod sample;
 
 mod differential;
 mod driven;
-mod one_pass;
+mod requests;
 mod typed;

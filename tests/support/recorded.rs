@@ -6,22 +6,7 @@ use std::hint::black_box;
 
 use messenger::messages::txn::List;
 use messenger::{Context, Request, RpcError, TypedHandler, Value};
-use serde::{Deserialize, Deserializer};
-
-/// A body, and whether it was read in one pass.
-pub struct Traced<T> {
-    pub body: T,
-    pub is_one_pass: bool,
-}
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Traced<T> {
-    #[inline]
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Only the errors of one pass have no text.
-        let is_one_pass = size_of::<D::Error>() == 0;
-        Ok(Self { body: T::deserialize(deserializer)?, is_one_pass })
-    }
-}
+use serde::Deserialize;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -84,21 +69,19 @@ pub enum Body<'a> {
 #[derive(Default)]
 pub struct Counting {
     pub requests: usize,
-    pub in_one_pass: usize,
 }
 
 impl TypedHandler for Counting {
-    type Body<'a> = Traced<Body<'a>>;
+    type Body<'a> = Body<'a>;
 
     fn on_request(
         &mut self,
-        traced: Traced<Body<'_>>,
+        body: Body<'_>,
         request: &Request<'_>,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), RpcError> {
-        black_box(&traced.body);
+        black_box(&body);
         self.requests += 1;
-        self.in_one_pass += usize::from(traced.is_one_pass);
         cx.reply(request, "ok").send()
     }
 }

@@ -259,8 +259,8 @@ fn the_first_report_does_not_wait_for_the_interval() {
 }
 
 #[test]
-fn a_node_responds_without_templates() {
-    let mut node = start(&mut messenger(&["--no-templates", "--buffer-log"]));
+fn a_node_responds_with_a_buffered_log() {
+    let mut node = start(&mut messenger(&["--buffer-log"]));
     for number in 1..4 {
         assert_eq!(node.request(&echo(number, "[1]")), echo_ok(number, "[1]", number));
     }

@@ -1,7 +1,7 @@
-//! Compares the two readers of typed requests. The input is a body, and also a stream of lines.
+//! Reads requests as types, together and one by one. The input is a body, and also a stream of lines.
 #![no_main]
 
-#[path = "../one_pass_oracle.rs"]
+#[path = "../bodies_oracle.rs"]
 mod oracle;
 
 use libfuzzer_sys::fuzz_target;

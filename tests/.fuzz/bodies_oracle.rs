@@ -1,4 +1,4 @@
-//! Checks that a `TypedHandler` does the same as a handler that calls `request.parse()`.
+//! Checks that a `TypedHandler` that gets all lines in one read does the same as a `Handler` that gets them one by one.
 //!
 //! For the seeded tests and the fuzz target.
 #![allow(dead_code, reason = "the fields are only printed")]
@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 
 pub const INIT: &str = "{\"src\":\"c0\",\"dest\":\"n1\",\"body\":{\"type\":\"init\",\"node_id\":\"n1\",\"node_ids\":[\"n1\"]}}\n";
 
-/// Passes lines to both handlers, for each type of body. Returns how many requests an [`Enum`] has read in one pass.
+/// Passes lines to both handlers, for each type of body. Returns how many requests an [`Enum`] has accepted.
 pub fn check(lines: &[u8]) -> usize {
     compare::<Struct>(lines);
     compare::<Tagged>(lines);
@@ -219,30 +219,21 @@ impl<'de> Visitor<'de> for Keys {
     }
 }
 
-/// A body, and whether it was read in one pass. Only the errors of one pass have no text.
-struct Traced<T>(T, bool);
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Traced<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self(T::deserialize(deserializer)?, size_of::<D::Error>() == 0))
-    }
-}
-
 struct Typed<F> {
-    in_one_pass: usize,
+    accepted: usize,
     family: PhantomData<F>,
 }
 
 impl<F: Family> TypedHandler for Typed<F> {
-    type Body<'a> = Traced<F::Body<'a>>;
+    type Body<'a> = F::Body<'a>;
 
     fn on_request(
         &mut self,
-        Traced(body, is_one_pass): Self::Body<'_>,
+        body: Self::Body<'_>,
         request: &Request<'_>,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), RpcError> {
-        self.in_one_pass += usize::from(is_one_pass);
+        self.accepted += 1;
         describe(&body, request, cx)
     }
 }
@@ -268,11 +259,13 @@ fn describe<H>(body: &dyn Debug, request: &Request<'_>, cx: &mut Context<'_, H>)
 }
 
 /// Returns the output, the counters and the trace of a node, and then the node.
-fn run<H: Handler>(handler: H, lines: &[u8]) -> ([String; 3], Node<H>) {
+fn run<'a, H: Handler>(handler: H, reads: impl Iterator<Item = &'a [u8]>) -> ([String; 3], Node<H>) {
     let mut node = Node::new(handler, Config::default());
     node.start_trace();
     node.handle_bytes(Instant::START, INIT.as_bytes());
-    let output = String::from_utf8_lossy(node.handle_bytes(Instant::START, lines)).into_owned();
+    let output =
+        reads.map(|read| String::from_utf8_lossy(node.handle_bytes(Instant::START, read)).into_owned());
+    let output: String = output.collect();
     let mut trace = String::new();
     node.take_trace(|lines, _| {
         trace = String::from_utf8_lossy(lines).into_owned();
@@ -283,8 +276,8 @@ fn run<H: Handler>(handler: H, lines: &[u8]) -> ([String; 3], Node<H>) {
 
 /// Like [`check`], for one type of body.
 pub fn compare<F: Family>(lines: &[u8]) -> usize {
-    let (expected, _) = run(Parsing::<F>(PhantomData), lines);
-    let (found, node) = run(Typed::<F> { in_one_pass: 0, family: PhantomData }, lines);
+    let (expected, _) = run(Parsing::<F>(PhantomData), lines.split_inclusive(|&byte| byte == b'\n'));
+    let (found, node) = run(Typed::<F> { accepted: 0, family: PhantomData }, [lines].into_iter());
     assert_eq!(found, expected, "{}: {}", std::any::type_name::<F>(), String::from_utf8_lossy(lines));
-    node.handler().in_one_pass
+    node.handler().accepted
 }

@@ -1,4 +1,4 @@
-//! A `TypedHandler` reads usual requests in one pass, and does the same as `request.parse()` for all lines.
+//! Which lines reach a `TypedHandler`. The oracle also checks that their neighbours in a read change nothing.
 
 use std::fs;
 use std::path::Path;
@@ -13,13 +13,12 @@ use messenger::wire::out::{HIGH_WATER, OutBuffer};
 use messenger::{Config, Context, Handler, Instant, Request, RpcError, TypedHandler, at_init};
 use serde::{Deserialize, Deserializer};
 
-use crate::one_pass_oracle::{Enum, INIT, Struct, check, compare};
+use crate::bodies_oracle::{Enum, INIT, check, compare};
 use crate::recorded::Counting;
 use crate::sample::sample;
 
 const READ: &str = r#"{"type":"read","msg_id":1}"#;
 
-/// A request that takes one pass even if the node has templates.
 const NESTED: &str = r#"{"type":"read","x":{},"msg_id":1}"#;
 
 /// The contents of the files in a folder of `tests`, by their names.
@@ -33,14 +32,14 @@ fn files(folder: &str, ending: &str) -> Vec<String> {
 }
 
 fn bodies() -> Vec<String> {
-    files(".fuzz/corpus/one_pass", "")
+    files(".fuzz/corpus/bodies", "")
 }
 
 fn line(body: &str) -> String {
     format!("{{\"id\":7,\"src\":\"c1\",\"dest\":\"n1\",\"body\":{body}}}\n")
 }
 
-fn in_one_pass(lines: &str) -> usize {
+fn accepted(lines: &str) -> usize {
     check(lines.as_bytes())
 }
 
@@ -53,27 +52,23 @@ fn counting() -> Node<Counting> {
     Node::new(Counting::default(), Config::default())
 }
 
-fn counts(handler: &Counting) -> (usize, usize) {
-    (handler.requests, handler.in_one_pass)
-}
-
 #[test]
-fn each_usual_body_takes_one_pass() {
+fn each_usual_body_is_accepted() {
     let lines: Vec<_> = bodies().iter().map(|body| line(body)).collect();
     for line in &lines {
-        assert_eq!(in_one_pass(line), 1, "{line}");
+        assert_eq!(accepted(line), 1, "{line}");
     }
-    assert_eq!(in_one_pass(&lines.concat()), lines.len());
+    assert_eq!(accepted(&lines.concat()), lines.len());
 }
 
 #[test]
-fn all_requests_in_the_recordings_of_maelstrom_can_take_one_pass() {
+fn all_requests_in_the_recordings_of_maelstrom_are_accepted() {
     for recording in files("data", ".jsonl") {
         let recording: String =
             recording.split_inclusive('\n').filter(|line| !line.contains("in_reply_to")).collect();
         let node = after(counting(), &recording);
         let requests = recording.lines().count() - 1;
-        assert_eq!(counts(node.handler()), (requests, requests), "{}", recording.lines().last().unwrap());
+        assert_eq!(node.handler().requests, requests, "{}", recording.lines().last().unwrap());
     }
 }
 
@@ -87,28 +82,28 @@ fn keys_can_have_any_order() {
         let mut members = [r#""id":7"#, r#""src":"c1""#, r#""dest":"n1""#, &body];
         rng.shuffle(&mut members);
         let line = format!("{{{}}}\n", members.join(","));
-        assert_eq!(in_one_pass(&line), 1, "{line}");
-        assert_eq!(in_one_pass(&line.replace(',', ", ").replace(':', ": ")), 1, "{line}");
+        assert_eq!(accepted(&line), 1, "{line}");
+        assert_eq!(accepted(&line.replace(',', ", ").replace(':', ": ")), 1, "{line}");
     }
 }
 
 #[test]
 fn the_last_of_repeated_keys_counts() {
     let body = r#""type":"numbers","a":1,"msg_id":2"#;
-    for member in [
-        r#""type":"read""#,
-        r#""type":1"#,
-        r#""t\u0079pe":"read""#,
-        r#""a":3"#,
-        r#""a":"x""#,
-        r#""msg_id":4"#,
+    for (member, as_last) in [
+        (r#""type":"read""#, 1),
+        (r#""type":1"#, 0),
+        (r#""t\u0079pe":"none""#, 0),
+        (r#""a":3"#, 1),
+        (r#""a":"x""#, 0),
+        (r#""msg_id":4"#, 1),
     ] {
-        in_one_pass(&line(&format!("{{{member},{body}}}")));
-        in_one_pass(&line(&format!("{{{body},{member}}}")));
+        assert_eq!(accepted(&line(&format!("{{{member},{body}}}"))), 1, "{member}");
+        assert_eq!(accepted(&line(&format!("{{{body},{member}}}"))), as_last, "{member}");
     }
-    for member in [r#""src":"c2""#, r#""dest":"n2""#, r#""body":{"type":"own"}"#] {
-        in_one_pass(&line(&format!("{READ},{member}")));
-        in_one_pass(&line(READ).replacen('{', &format!("{{{member},"), 1));
+    for (member, as_last) in [(r#""src":"c2""#, 1), (r#""dest":"n2""#, 0), (r#""body":{"type":"none"}"#, 0)] {
+        assert_eq!(accepted(&line(&format!("{READ},{member}"))), as_last, "{member}");
+        assert_eq!(accepted(&line(READ).replacen('{', &format!("{{{member},"), 1)), 1, "{member}");
     }
 }
 
@@ -117,46 +112,37 @@ fn a_type_in_a_value_selects_no_variant() {
     for value in
         [r#"{"type":"read"}"#, r#"[{"type":"read"}]"#, r#""\"type\":\"read\"""#, r#"{"\"type":"read"}"#]
     {
-        assert_eq!(
-            in_one_pass(&line(&format!(r#"{{"echo":{value},"type":"echo","msg_id":1}}"#))),
-            1,
-            "{value}"
-        );
-        assert_eq!(
-            in_one_pass(&line(&format!(r#"{{"msg_id":1,"type":"echo","echo":{value}}}"#))),
-            1,
-            "{value}"
-        );
-        in_one_pass(&line(&format!(r#"{{"x":{value},"type":"echo","echo":{value},"msg_id":1}}"#)));
-        assert_eq!(in_one_pass(&line(&format!(r#"{{"echo":{value},"msg_id":1}}"#))), 0, "{value}");
+        assert_eq!(accepted(&line(&format!(r#"{{"echo":{value},"type":"echo","msg_id":1}}"#))), 1, "{value}");
+        assert_eq!(accepted(&line(&format!(r#"{{"msg_id":1,"type":"echo","echo":{value}}}"#))), 1, "{value}");
+        accepted(&line(&format!(r#"{{"x":{value},"type":"echo","echo":{value},"msg_id":1}}"#)));
+        assert_eq!(accepted(&line(&format!(r#"{{"echo":{value},"msg_id":1}}"#))), 0, "{value}");
     }
-    // The next line has a `type` within the reach of the search.
-    assert_eq!(in_one_pass("{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"a\":1\n\"type\":\"read\"}}\n"), 0);
+    assert_eq!(accepted("{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"a\":1\n\"type\":\"read\"}}\n"), 0);
 }
 
 #[test]
 fn a_type_can_panic_ignore_an_error_or_read_nothing() {
-    for field in [
-        r#""b":1"#,
-        r#""b":1,]"#,
-        r#""a":[1,256]"#,
-        r#""a":[1,"x"],"d":2"#,
-        r#""a":"x""#,
-        r#""c":1"#,
-        r#""c":"#,
-        r#""e":"x""#,
-        r#""f":{"a":1}"#,
+    for (field, count) in [
+        (r#""b":1"#, 0),
+        (r#""b":1,]"#, 0),
+        (r#""a":[1,256]"#, 1),
+        (r#""a":[1,"x"],"d":2"#, 1),
+        (r#""a":"x""#, 1),
+        (r#""c":1"#, 1),
+        (r#""c":"#, 0),
+        (r#""e":"x""#, 1),
+        (r#""f":{"a":1}"#, 1),
     ] {
-        assert_eq!(in_one_pass(&line(&format!(r#"{{"type":"odd",{field},"msg_id":1}}"#))), 0, "{field}");
+        assert_eq!(accepted(&line(&format!(r#"{{"type":"odd",{field},"msg_id":1}}"#))), count, "{field}");
     }
-    assert_eq!(in_one_pass(&line(r#"{"type":"odd","b":1,"in_reply_to":1}"#)), 0);
-    assert_eq!(in_one_pass(&line(r#"{"type":"lists","a":"x","msg_id":1}"#)), 0);
-    assert_eq!(in_one_pass(&line(r#"{"a":"type":"read"}"#)), 0);
+    assert_eq!(accepted(&line(r#"{"type":"odd","b":1,"in_reply_to":1}"#)), 0);
+    assert_eq!(accepted(&line(r#"{"type":"lists","a":"x","msg_id":1}"#)), 0);
+    assert_eq!(accepted(&line(r#"{"a":"type":"read"}"#)), 0);
 }
 
 #[test]
 fn chaos_applies_from_the_next_request_of_the_same_read() {
-    assert_eq!(in_one_pass(&(line(r#"{"type":"read","chaos":1}"#) + &line(READ))), 1);
+    assert_eq!(accepted(&(line(r#"{"type":"read","chaos":1}"#) + &line(READ))), 2);
 }
 
 #[test]
@@ -178,7 +164,7 @@ fn numbers_of_each_length_are_read() {
     ];
     for number in digits.chain(others.map(String::from)) {
         for sign in ["", "-"] {
-            in_one_pass(&line(&format!(r#"{{"type":"own","msg_id":{sign}{number}}}"#)));
+            accepted(&line(&format!(r#"{{"type":"own","msg_id":{sign}{number}}}"#)));
             for key in ["b", "c", "d", "e", "f", "msg_id", "other"] {
                 compare::<Enum<'_>>(
                     line(&format!(r#"{{"type":"numbers","a":1,"{key}":{sign}{number}}}"#)).as_bytes(),
@@ -189,23 +175,18 @@ fn numbers_of_each_length_are_read() {
 }
 
 #[test]
-fn nesting_has_the_same_limit() {
-    for (trees, is_one_pass) in [(1, true), (63, true), (64, false)] {
+fn nesting_has_its_limit_inside_any_type() {
+    for trees in [1, 63, 64] {
         for extra in [0, 1] {
             let levels = MAX_DEPTH - 2 - trees + extra;
             let leaf = format!(r#"{{"b":{}{}}}"#, "[".repeat(levels), "]".repeat(levels));
             let tree = r#"{"a":"#.repeat(trees - 1) + &leaf + &"}".repeat(trees - 1);
             let line = line(&format!(r#"{{"type":"maps","a":{{}},"c":{tree},"msg_id":1}}"#));
-            assert_eq!(
-                compare::<Enum<'_>>(line.as_bytes()),
-                usize::from(is_one_pass && extra == 0),
-                "{trees}"
-            );
+            assert_eq!(compare::<Enum<'_>>(line.as_bytes()), usize::from(extra == 0), "{trees}");
         }
     }
 }
 
-/// Each line has a new node, because a template would hide the pass.
 #[test]
 fn changed_lines_have_the_same_effects() {
     const PIECES: &str = r#"{ } [ ] , : " \ \" \u0061 - 0 1 . e null true "type": "type":"read", "a":1, "msg_id": "in_reply_to":1, é"#;
@@ -226,34 +207,13 @@ fn changed_lines_have_the_same_effects() {
             line.splice(start..end, pieces[rng.usize(..pieces.len())].iter().copied());
         }
         lines += 1;
-        taken += check(&line);
+        taken += check(&[&line, self::line(READ).as_bytes()].concat()) - 1;
     }
     assert!(taken > lines / 20 && taken < lines / 2, "{taken} of {lines}");
 }
 
 #[test]
-fn only_nested_and_long_requests_between_responses_take_one_pass() {
-    let response = line(r#"{"type":"read","in_reply_to":1}"#);
-    let body = |value: &str| format!(r#"{{"type":"read","x":{value},"msg_id":1}}"#);
-    let filling = |length: usize| format!("{:?}", "x".repeat(length - body(r#""""#).len()));
-    for (value, count) in
-        [("1", 0), ("[1,2]", 0), (&filling(200), 0), (&filling(201), 3), ("[]", 3), ("[[1]]", 3), ("{}", 3)]
-    {
-        assert_eq!(in_one_pass(&(response.clone() + &line(&body(value))).repeat(3)), count, "{value}");
-    }
-    assert_eq!(compare::<Struct>(line(r#"{"in_reply_to":1,"type":"read"}"#).as_bytes()), 0);
-}
-
-#[test]
-fn among_many_templates_a_flat_request_takes_one_pass() {
-    let response = |number| line(&format!(r#"{{"type":"t{number}","in_reply_to":1}}"#));
-    for (templates, count) in [(31, 0), (32, 1)] {
-        assert_eq!(in_one_pass(&((0..templates).map(response).collect::<String>() + &line(READ))), count);
-    }
-}
-
-#[test]
-fn only_the_first_response_of_a_layout_is_tried() {
+fn a_response_is_not_read_as_a_request() {
     static ATTEMPTS: AtomicUsize = AtomicUsize::new(0);
     struct Attempt;
 
@@ -279,42 +239,35 @@ fn only_the_first_response_of_a_layout_is_tried() {
 
     let responses = line(r#"{"type":"read_ok","in_reply_to":1}"#).repeat(5);
     let node = after(Node::new(Attempt, Config::default()), &(INIT.to_owned() + &responses));
-    assert_eq!((ATTEMPTS.load(Ordering::Relaxed), node.counters().panics), (1, 0));
+    assert_eq!((ATTEMPTS.load(Ordering::Relaxed), node.counters().panics), (0, 0));
 }
 
 #[test]
 fn init_and_lines_for_other_nodes_reach_no_handler() {
-    assert_eq!(in_one_pass(&(INIT.to_owned() + &line(READ).replace("n1", "n2") + &line(NESTED))), 1);
+    assert_eq!(accepted(&(INIT.to_owned() + &line(READ).replace("n1", "n2") + &line(NESTED))), 1);
 }
 
 #[test]
-fn a_refused_layout_keeps_its_template() {
+fn a_refused_request_does_not_affect_a_similar_one() {
     let key = |key: &str| line(&format!(r#"{{"type":"read","key":{key},"y":{{}},"msg_id":1}}"#));
     let node = after(counting(), &[INIT, &key("1.5"), &key("1"), &line(NESTED)].concat());
-    assert_eq!(counts(node.handler()), (2, 1));
+    assert_eq!(node.handler().requests, 2);
 }
 
 #[test]
-fn a_request_before_init_or_beside_invalid_bytes_leaves_no_template() {
+fn a_request_is_accepted_beside_invalid_bytes_but_not_before_init() {
     let mut node = after(counting(), &(line(READ) + INIT));
     node.handle_bytes(Instant::START, &[line(READ).as_bytes(), b"\xff\n"].concat());
-    assert_eq!(counts(after(node, &line(READ)).handler()), (2, 1));
+    assert_eq!(after(node, &line(READ)).handler().requests, 2);
 }
 
 #[test]
-fn a_handler_from_at_init_reads_in_one_pass() {
+fn a_handler_from_at_init_gets_its_requests() {
     let node = after(
         Node::new(at_init(|_| Counting::default()), Config::default()),
         &(INIT.to_owned() + &line(READ)),
     );
-    assert_eq!(counts(node.handler().get().unwrap()), (1, 1));
-}
-
-#[test]
-fn without_templates_no_line_takes_one_pass() {
-    let mut node = counting();
-    node.disable_templates();
-    assert_eq!(counts(after(node, &(INIT.to_owned() + &line(READ))).handler()), (1, 0));
+    assert_eq!(node.handler().get().unwrap().requests, 1);
 }
 
 #[test]
@@ -337,7 +290,7 @@ fn a_line_beyond_the_limit_is_skipped() {
     for (limit, requests) in [(line.len() - 1, 1), (line.len() - 2, 0)] {
         let mut node = after(counting(), INIT);
         assert!(node.handle_lines(Instant::START, &mut buffer(&line, limit), &mut OutBuffer::new()));
-        assert_eq!((node.handler().in_one_pass, node.counters().too_long), (requests, 1 - requests as u64));
+        assert_eq!((node.handler().requests, node.counters().too_long), (requests, 1 - requests as u64));
     }
 }
 
@@ -357,5 +310,5 @@ fn lines_stay_in_the_buffer_when_the_output_is_full() {
 
     out.consume(out.len());
     assert!(node.handle_lines(Instant::START, &mut lines, &mut out));
-    assert_eq!(counts(node.handler()), (sent, sent));
+    assert_eq!(node.handler().requests, sent);
 }
