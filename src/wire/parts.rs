@@ -3,15 +3,18 @@
 //! The walk reads the envelope and the body itself, and passes deeper values to [`check`]. It accepts exactly the lines
 //! that are a JSON object. It does not say why it refuses a line: [`Parser`](crate::json::parser::Parser) does that.
 
+use std::ops::Range;
+
 use crate::json::grammar::{check, is_white_space};
 use crate::json::index::Tokens;
+use crate::json::lanes::WIDTH;
 use crate::json::members::Reserved;
 use crate::json::naturals::naturals_len;
 use crate::json::scalar::find_invalid_escape;
 use crate::json::scan::block;
 use crate::json::tape::{Entry, Tag, Tape, narrow};
 use crate::json::text::{MAX_DEPTH, Text};
-use crate::json::token::{Head, head_at, is_natural, scalar, string};
+use crate::json::token::{Head, is_natural, scalar, string};
 use crate::json::unescape::name_at;
 
 /// The last value of each key of the schema. The entries inside the body are at the start of the tape.
@@ -29,33 +32,24 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// Reads the line `text[start..end]` into empty parts. `tokens` begin with that line.
+    /// Reads a line of a text into empty parts. `tokens` begin with that line.
     ///
     /// Returns the tokens after the line, or `None` if the line is no JSON object.
     #[inline(never)]
     pub(super) fn read<'t>(
         &mut self,
         text: &Text<'_>,
+        line: &Range<usize>,
         tokens: &Tokens<'t>,
-        (start, end): (usize, usize),
         tape: &mut Tape,
     ) -> Option<&'t [u32]> {
-        if text.escapes && find_invalid_escape(&tokens.bytes[start..end]).is_some() {
+        if text.escapes && find_invalid_escape(tokens.bytes.get(line.clone())?).is_some() {
             return None;
         }
-        let (&open, starts) = tokens.starts.split_first()?;
-        let mut walk = Walk { text, all: tokens, bytes: tokens.bytes, starts, tape, count: 0 };
-        if walk.bytes[open as usize] != b'{' {
-            return None;
-        }
-
+        let (b'{', _, inside) = step(tokens.bytes, tokens.starts)? else { return None };
+        let (end, rest) = Walk { text, tokens, tape, parts: self }.envelope(inside)?;
         // A newline is white space, so the object can also end in a later line.
-        let object_end = walk.object(
-            #[inline(always)]
-            |walk, member| walk.in_envelope(member, self),
-        )?;
-        let is_whole = object_end == end || is_blank(walk.bytes.get(object_end..end)?);
-        is_whole.then_some(walk.starts)
+        (end == line.end || is_blank(tokens.bytes.get(end..line.end)?)).then_some(rest)
     }
 }
 
@@ -64,225 +58,286 @@ fn is_blank(bytes: &[u8]) -> bool {
     bytes.iter().all(|&byte| is_white_space(byte))
 }
 
-/// A position among the tokens. All methods are inlined, so that the fields stay in registers.
-struct Walk<'w, 't> {
-    text: &'w Text<'w>,
-    all: &'w Tokens<'t>,
-    bytes: &'t [u8],
-    /// The tokens that are not read yet.
-    starts: &'t [u32],
-    tape: &'w mut Tape,
-    /// Number of entries inside the body.
-    count: usize,
+/// The starts of the tokens that are not read yet.
+type Starts<'t> = &'t [u32];
+
+/// Returns the first byte and the start of the first token, and the tokens after it.
+#[inline(always)]
+fn step<'t>(bytes: &[u8], starts: Starts<'t>) -> Option<(u8, usize, Starts<'t>)> {
+    let (&at, rest) = starts.split_first()?;
+    Some((*bytes.get(at as usize)?, at as usize, rest))
 }
 
-/// The first four tokens of a member.
+/// The first four tokens of a member of an object.
 #[derive(Clone, Copy)]
 struct Member<'t> {
-    head: &'t Head,
     key: usize,
     colon: usize,
     value: usize,
     /// Unless the value is an array or object, this is the comma or bracket after it.
     next: usize,
+    key_head: &'t Head,
+    value_head: &'t Head,
+    /// The byte before `next`, and the byte at it.
+    tail: [u8; 2],
+    /// The tokens after `next`.
+    rest: Starts<'t>,
 }
 
-impl Member<'_> {
-    /// Whether the member begins with this key and colon, as nearly all senders write them.
+impl<'t> Member<'t> {
+    #[inline(always)]
+    fn at(bytes: &'t [u8], starts: Starts<'t>) -> Option<Self> {
+        let (&[key, colon, value, next], rest) = starts.split_first_chunk()?;
+        let tail = *block(bytes, next.wrapping_sub(1) as usize)?;
+        let [key, colon, value, next] = [key as usize, colon as usize, value as usize, next as usize];
+        Some(Self {
+            key,
+            colon,
+            value,
+            next,
+            key_head: block(bytes, key)?,
+            value_head: block(bytes, value)?,
+            tail,
+            rest,
+        })
+    }
+
+    /// Whether the member begins with this key and colon.
     #[inline(always)]
     fn begins_with<const LENGTH: usize>(self, text: &[u8; LENGTH]) -> bool {
-        self.head.first_chunk() == Some(text)
+        let mut expected = [0; WIDTH];
+        expected[..LENGTH].copy_from_slice(text);
+        let word = |head: &Head, index: usize| u64::from_le_bytes(head.as_chunks().0[index]);
+        let difference = |index| word(self.key_head, index) ^ word(&expected, index);
+        if LENGTH <= 8 {
+            difference(0) << (64 - 8 * LENGTH) == 0
+        } else {
+            difference(0) == 0 && difference(1) << (128 - 8 * LENGTH) == 0
+        }
+    }
+
+    /// Whether the key is a string, and its colon follows without white space.
+    #[inline(always)]
+    fn has_tight_key(self, bytes: &[u8]) -> bool {
+        self.key_head[0] == b'"' && block(bytes, narrow(self.colon).wrapping_sub(1) as usize) == Some(b"\":")
+    }
+
+    /// The value, if it is a string without white space after it.
+    #[inline(always)]
+    fn string(self) -> Option<Entry> {
+        (self.value_head[0] == b'"' && self.tail[0] == b'"')
+            .then(|| Entry::new(Tag::String, self.value..self.next))
+    }
+
+    /// The value, if it is a [`Tag::Natural`].
+    #[inline(always)]
+    fn natural(self) -> Option<Entry> {
+        is_natural(self.value_head, self.next.wrapping_sub(self.value))
+            .then(|| Entry::new(Tag::Natural, self.value..self.next))
+    }
+
+    /// What [`step`] returns after a string or scalar.
+    #[inline(always)]
+    const fn separator(self) -> (u8, usize, Starts<'t>) {
+        (self.tail[1], self.next, self.rest)
     }
 }
 
-/// The keys beside `body`.
-#[derive(Clone, Copy)]
-enum Name {
-    Id,
-    Src,
-    Dest,
-    Body,
-    Other(Entry),
+/// The loops over the envelope and the body read each member that has its usual spelling. They pass any other member to a
+/// method that is not inlined, and continue after it.
+struct Walk<'w, 't> {
+    text: &'w Text<'w>,
+    tokens: &'w Tokens<'t>,
+    tape: &'w mut Tape,
+    parts: &'w mut Parts,
 }
 
 impl<'t> Walk<'_, 't> {
-    /// Steps over the rest of an object, and returns its end. `read` steps over a member.
+    /// Reads the envelope from the token after its bracket on. Returns its end, and the tokens after it.
     #[inline(always)]
-    fn object(&mut self, mut read: impl FnMut(&mut Self, Member<'t>) -> Option<()>) -> Option<usize> {
-        let inside = self.starts;
-        while let Some(&[key, colon, value, next]) = self.starts.first_chunk() {
-            let [key, colon, value, next] = [key as usize, colon as usize, value as usize, next as usize];
-            if read(self, Member { head: head_at(self.bytes, key), key, colon, value, next }).is_none() {
+    fn envelope(&mut self, inside: Starts<'t>) -> Option<(usize, Starts<'t>)> {
+        let bytes = self.tokens.bytes;
+        let mut starts = inside;
+        while let Some(member) = Member::at(bytes, starts) {
+            let separator = if member.begins_with(br#""src":"#)
+                && let Some(src) = member.string()
+            {
+                self.parts.src = Some(src);
+                member.separator()
+            } else if member.begins_with(br#""dest":"#)
+                && let Some(dest) = member.string()
+            {
+                self.parts.dest = Some(dest);
+                member.separator()
+            } else if member.begins_with(br#""id":"#)
+                && let Some(id) = member.natural()
+            {
+                self.parts.id = Some(id);
+                member.separator()
+            } else if member.begins_with(br#""body":"#)
+                && member.value_head[0] == b'{'
+                && self.parts.body.is_none()
+            {
+                step(bytes, self.body(member.value, &starts[3..])?)?
+            } else if let Some(rest) = self.reborrow().any_in_envelope(starts) {
+                step(bytes, rest)?
+            } else {
                 break;
-            }
-            match self.step()? {
-                (b',', _) => {}
-                (b'}', at) => return Some(at + 1),
+            };
+
+            match separator {
+                (b',', _, rest) => starts = rest,
+                (b'}', at, rest) => return Some((at + 1, rest)),
                 _ => return None,
             }
         }
-
-        // Only an empty object has no member here.
-        self.starts = inside;
-        self.step().and_then(|(byte, at)| (byte == b'}').then_some(at + 1))
+        end_of_empty(bytes, inside)
     }
 
-    /// Steps over a token, and returns its first byte and its start.
+    /// Reads a body that begins at `start`, from the token after its bracket on. Returns the tokens after it.
     #[inline(always)]
-    fn step(&mut self) -> Option<(u8, usize)> {
-        let (&at, rest) = self.starts.split_first()?;
-        self.starts = rest;
-        Some((*self.bytes.get(at as usize)?, at as usize))
-    }
+    fn body(&mut self, start: usize, inside: Starts<'t>) -> Option<Starts<'t>> {
+        let bytes = self.tokens.bytes;
+        let (mut starts, mut count) = (inside, 0);
+        let (end, rest) = loop {
+            let Some(member) = Member::at(bytes, starts) else { break end_of_empty(bytes, inside)? };
+            let separator = if let Some(pair) = self.tape.pair(count)
+                && let Some(usual) = usual_field(member, bytes, self.text.escapes, self.parts)
+            {
+                *pair = usual;
+                count += 2;
+                member.separator()
+            } else if let Some(rest) = self.reborrow().any_in_body(starts, count) {
+                count += 2 + self.tape.root(count + 1).inner_len();
+                step(bytes, rest)?
+            } else {
+                break end_of_empty(bytes, inside)?;
+            };
 
-    /// Steps over a member of the envelope.
-    #[inline(always)]
-    fn in_envelope(&mut self, member: Member<'t>, parts: &mut Parts) -> Option<()> {
-        let name = match member.head[1] {
-            b'i' if member.begins_with(br#""id":"#) => Name::Id,
-            b's' if member.begins_with(br#""src":"#) => Name::Src,
-            b'd' if member.begins_with(br#""dest":"#) => Name::Dest,
-            b'b' if member.begins_with(br#""body":"#) => Name::Body,
-            _ => decode_name(self.text, self.key(member)?),
-        };
-
-        match name {
-            Name::Id => parts.id = Some(self.value(member, self.count, MAX_DEPTH - 1)?),
-            Name::Src => parts.src = Some(self.value(member, self.count, MAX_DEPTH - 1)?),
-            Name::Dest => parts.dest = Some(self.value(member, self.count, MAX_DEPTH - 1)?),
-            Name::Body => parts.body = Some(self.body(member, parts)?),
-            Name::Other(key) => {
-                self.value(member, self.count, MAX_DEPTH - 1)?;
-                parts.unknown = Some(key);
-            }
-        }
-        Some(())
-    }
-
-    /// Steps over the member `body`, and returns its value.
-    #[inline(always)]
-    fn body(&mut self, member: Member<'t>, parts: &mut Parts) -> Option<Entry> {
-        (parts.kind, parts.msg_id, parts.in_reply_to) = (None, None, None);
-        self.count = 0;
-        if self.bytes.get(member.value) != Some(&b'{') {
-            return self.value(member, 0, MAX_DEPTH - 1);
-        }
-
-        self.starts = &self.starts[3..];
-        let end = self.object(
-            #[inline(always)]
-            |walk, member| walk.in_body(member, parts),
-        )?;
-        Some(Entry::object(member.value..end, self.count))
-    }
-
-    /// Steps over a member of the body, and adds it to the tape.
-    #[inline(always)]
-    fn in_body(&mut self, member: Member<'t>, parts: &mut Parts) -> Option<()> {
-        let plain = Entry::new(Tag::Key, member.key..member.colon);
-        let (key, reserved) = match member.head[1] {
-            b't' if member.begins_with(br#""type":"#) => (plain, Some(Reserved::Type)),
-            b'm' if member.begins_with(br#""msg_id":"#) => (plain, Some(Reserved::MsgId)),
-            b'i' if member.begins_with(br#""in_reply_to":"#) => (plain, Some(Reserved::InReplyTo)),
-            _ => {
-                let key = self.key(member)?;
-                let is_plain = !self.text.escapes && key.range().end == member.colon;
-                (key, if is_plain { None } else { decode_reserved(self.text, key) })
+            match separator {
+                (b',', _, rest) => starts = rest,
+                (b'}', at, rest) => break (at + 1, rest),
+                _ => return None,
             }
         };
+        self.parts.body = Some(Entry::object(start..end, count));
+        Some(rest)
+    }
 
+    /// A copy for a method that is not inlined, so that the fields of the original stay in registers.
+    #[inline(always)]
+    const fn reborrow(&mut self) -> Walk<'_, 't> {
+        Walk { text: self.text, tokens: self.tokens, tape: self.tape, parts: self.parts }
+    }
+
+    /// Reads any member of the envelope, and returns the tokens after it.
+    #[cold]
+    #[inline(never)]
+    fn any_in_envelope(mut self, starts: Starts<'t>) -> Option<Starts<'t>> {
+        let member = Member::at(self.tokens.bytes, starts)?;
+        let key = self.key(member)?;
+        let name = name_at(*self.text, key);
+        if name == "body" {
+            let Parts { src, dest, id, unknown, .. } = *self.parts;
+            *self.parts = Parts { src, dest, id, unknown, ..Parts::default() };
+            if member.value_head[0] == b'{' {
+                return self.body(member.value, &starts[3..]);
+            }
+        }
+
+        let index = self.parts.body.map_or(0, Entry::inner_len);
+        let rest = self.value(member, starts, MAX_DEPTH - 1, index)?;
+        let value = Some(self.tape.root(index));
+        match &*name {
+            "id" => self.parts.id = value,
+            "src" => self.parts.src = value,
+            "dest" => self.parts.dest = value,
+            "body" => self.parts.body = value,
+            _ => self.parts.unknown = Some(key),
+        }
+        Some(rest)
+    }
+
+    /// Writes any member of the body into the tape from `index` on, and returns the tokens after it.
+    #[inline(never)]
+    fn any_in_body(mut self, starts: Starts<'t>, index: usize) -> Option<Starts<'t>> {
+        let member = Member::at(self.tokens.bytes, starts)?;
+        let key = self.key(member)?;
+        let rest = self.value(member, starts, MAX_DEPTH - 2, index + 1)?;
+
+        let reserved = if self.text.escapes {
+            Reserved::of(name_at(*self.text, key).as_bytes())
+        } else {
+            Reserved::of(self.tokens.bytes.get(key.inside())?)
+        };
+        let pair = self.tape.pair(index)?;
+        pair[0] = reserved.map_or(key, |name| key.marked(name));
         match reserved {
-            Some(Reserved::Type) => parts.kind = Some(self.field(member, key.marked(Reserved::Type))?),
-            Some(Reserved::MsgId) => parts.msg_id = Some(self.field(member, key.marked(Reserved::MsgId))?),
-            Some(Reserved::InReplyTo) => {
-                parts.in_reply_to = Some(self.field(member, key.marked(Reserved::InReplyTo))?);
-            }
-            None => _ = self.field(member, key)?,
+            Some(Reserved::Type) => self.parts.kind = Some(pair[1]),
+            Some(Reserved::MsgId) => self.parts.msg_id = Some(pair[1]),
+            Some(Reserved::InReplyTo) => self.parts.in_reply_to = Some(pair[1]),
+            None => {}
         }
-        Some(())
-    }
-
-    /// Steps over a member of the body with a checked key, and returns its value.
-    #[inline(always)]
-    fn field(&mut self, member: Member<'t>, key: Entry) -> Option<Entry> {
-        let value = self.value(member, self.count + 1, MAX_DEPTH - 2)?;
-        self.tape.set_pair(self.count, [key, value]);
-        self.count += 2 + value.inner_len();
-        Some(value)
+        Some(rest)
     }
 
     /// Checks the key and the colon of a member.
     #[inline(always)]
-    fn key(&self, Member { head, key, colon, .. }: Member<'t>) -> Option<Entry> {
-        if head[0] != b'"' {
+    fn key(&self, member: Member<'t>) -> Option<Entry> {
+        let bytes = self.tokens.bytes;
+        if member.key_head[0] != b'"' || bytes.get(member.colon) != Some(&b':') {
             return None;
         }
-        if block(self.bytes, narrow(colon.wrapping_sub(1)) as usize) == Some(b"\":") {
-            return Some(Entry::new(Tag::Key, key..colon));
-        }
-        string(self.bytes, Tag::Key, key, colon).ok().filter(|_| self.bytes[colon] == b':')
+        string(bytes, Tag::Key, member.key, member.colon).ok()
     }
 
-    /// Steps over a member with a checked key, and returns its value.
+    /// Writes the value of a member into the tape from `index` on, and returns the tokens after it.
     ///
-    /// An array or object can have this number of `levels`. Its entries go into the tape from `index` on.
+    /// An array or object can have this number of `levels`.
     #[inline(always)]
     fn value(
         &mut self,
-        Member { value, next, .. }: Member<'t>,
-        index: usize,
+        member: Member<'t>,
+        starts: Starts<'t>,
         levels: usize,
-    ) -> Option<Entry> {
-        let head = head_at(self.bytes, value);
-        let entry = if head[0] == b'"' {
-            string(self.bytes, Tag::String, value, next).ok()?
-        } else if is_natural(head, next.wrapping_sub(value)) {
-            Entry::new(Tag::Natural, value..next)
-        } else {
-            self.starts = other_value(self.all, &self.starts[2..], levels, self.tape, index)?;
-            return Some(self.tape.root(index));
+        index: usize,
+    ) -> Option<Starts<'t>> {
+        let (bytes, start, starts) = (self.tokens.bytes, member.value, &starts[2..]);
+        let (entry, token_count) = match member.value_head[0] {
+            b'"' => (string(bytes, Tag::String, start, member.next).ok()?, 1),
+            b'[' | b'{' => match naturals_len(&bytes[start..]) {
+                Some((length, numbers)) => {
+                    (Entry::new(Tag::Naturals, start..start + length), (2 * numbers + 1).max(2))
+                }
+                None => return check(Tokens { starts, ..*self.tokens }, levels, self.tape, index).ok(),
+            },
+            _ => (scalar(bytes, member.value_head, start, member.next).ok()?, 1),
         };
-        self.starts = &self.starts[3..];
-        Some(entry)
+        self.tape.room(index, 1)[0] = entry;
+        starts.get(token_count..)
     }
 }
 
-/// Writes the value at the first of `starts` into the tape from `index` on, and returns the tokens after it.
-#[inline(never)]
-fn other_value<'t>(
-    all: &Tokens<'t>,
-    starts: &'t [u32],
-    levels: usize,
-    tape: &mut Tape,
-    index: usize,
-) -> Option<&'t [u32]> {
-    let (start, next) = (starts[0] as usize, starts[1] as usize);
-    let head = head_at(all.bytes, start);
-    let (entry, token_count) = if !matches!(head[0], b'[' | b'{') {
-        (scalar(all.bytes, head, start, next).ok()?, 1)
-    } else if let Some((length, numbers)) = naturals_len(&all.bytes[start..]) {
-        (Entry::new(Tag::Naturals, start..start + length), (2 * numbers + 1).max(2))
+/// Returns the entries of a field that has the usual spelling, and a string or a [`Tag::Natural`]. Notes a reserved one.
+#[inline(always)]
+fn usual_field(member: Member<'_>, bytes: &[u8], escapes: bool, parts: &mut Parts) -> Option<[Entry; 2]> {
+    let key = Entry::new(Tag::Key, member.key..member.colon);
+    if member.begins_with(br#""type":"#) {
+        Some([key.marked(Reserved::Type), *parts.kind.insert(member.string()?)])
+    } else if member.begins_with(br#""msg_id":"#) {
+        Some([key.marked(Reserved::MsgId), *parts.msg_id.insert(member.natural()?)])
+    } else if member.begins_with(br#""in_reply_to":"#) {
+        Some([key.marked(Reserved::InReplyTo), *parts.in_reply_to.insert(member.natural()?)])
+    } else if !escapes && member.has_tight_key(bytes) {
+        Some([key, member.string().or_else(|| member.natural())?])
     } else {
-        return check(Tokens { starts, ..*all }, levels, tape, index).ok();
-    };
-    tape.room(index, 1)[0] = entry;
-    starts.get(token_count..)
-}
-
-/// Returns the name of a key of the envelope that is unknown, or has escapes or white space.
-#[inline(never)]
-fn decode_name(text: &Text<'_>, key: Entry) -> Name {
-    match &*name_at(*text, key) {
-        "id" => Name::Id,
-        "src" => Name::Src,
-        "dest" => Name::Dest,
-        "body" => Name::Body,
-        _ => Name::Other(key),
+        None
     }
 }
 
-/// The same for a key of the body.
-#[inline(never)]
-fn decode_reserved(text: &Text<'_>, key: Entry) -> Option<Reserved> {
-    Reserved::of(&name_at(*text, key))
+/// Returns the end of an object without members and the tokens after it, from the token after its bracket.
+#[cold]
+fn end_of_empty<'t>(bytes: &[u8], inside: Starts<'t>) -> Option<(usize, Starts<'t>)> {
+    let (b'}', at, rest) = step(bytes, inside)? else { return None };
+    Some((at + 1, rest))
 }

@@ -7,8 +7,19 @@ use super::read::{Reader, Source};
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
 
-/// A key with its quotes. As a string without escapes, it needs no [`Reader`].
-pub(super) struct Key<'de>(pub(super) Text<'de>);
+/// A key in its text. As a string without escapes, it needs no [`Reader`].
+#[derive(Clone, Copy)]
+pub(super) struct Key<'de> {
+    pub(super) text: Text<'de>,
+    pub(super) entry: Entry,
+}
+
+impl<'de> Key<'de> {
+    #[inline(always)]
+    fn with_reader<T>(self, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
+        with_reader(&self.text.line[self.entry.range()], self.text.escapes, read)
+    }
+}
 
 /// Takes the parts of a key one by one, so that they stay in registers.
 #[inline(never)]
@@ -21,7 +32,7 @@ macro_rules! forward_to_reader {
     ($($method:ident($($name:ident: $type:ty),*))*) => {$(
         #[inline]
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Error> {
-            with_reader(self.0.line, self.0.escapes, |reader| reader.$method($($name,)* visitor))
+            self.with_reader(|reader| reader.$method($($name,)* visitor))
         }
     )*};
 }
@@ -31,9 +42,9 @@ impl<'de> Deserializer<'de> for Key<'de> {
 
     #[inline(always)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0.line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-            Some(name) if !self.0.escapes => visitor.visit_borrowed_str(name),
-            _ => with_reader(self.0.line, self.0.escapes, |reader| reader.deserialize_str(visitor)),
+        match self.text.get(self.entry.inside()) {
+            Some(name) if !self.text.escapes || !name.contains('\\') => visitor.visit_borrowed_str(name),
+            _ => self.with_reader(|reader| reader.deserialize_str(visitor)),
         }
     }
 

@@ -15,7 +15,7 @@ use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use super::type_names::{buffers, is_buffer};
-use crate::json::tape::{Pairs, Tree};
+use crate::json::tape::{Entry, Pairs, Tag, Tree};
 use crate::json::text::Text;
 use crate::json::value::Value;
 
@@ -66,7 +66,7 @@ impl<'de> BodyReader<'de, '_> {
 
         let mut members = Vec::new();
         if let Some(value) = self.members.find(source.text, "type") {
-            members.resize(types.len(), (Text { line: "\"type\"", escapes: false }, value));
+            members.resize(types.len(), (TYPE_KEY, value));
         }
         if has_others {
             members.extend(Visible { source, members: self.members.pairs(), fields: &[] });
@@ -96,7 +96,7 @@ impl<'de> BodyReader<'de, '_> {
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
         let source = self.source;
         let result = if source.superseded.is_empty() && !has_reserved(fields) {
-            let members = Unreserved { text: source.text, members: self.members.pairs() };
+            let members = Unreserved { source, members: self.members.pairs() };
             visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
         } else {
             self.visit_visible(fields, visitor)
@@ -130,8 +130,11 @@ fn has_reserved(fields: &[&str]) -> bool {
     has("type") || has("msg_id") || has("in_reply_to")
 }
 
-/// A key with its quotes, and its value.
-type Member<'de> = (Text<'de>, Tree<'de>);
+/// A key and its value.
+type Member<'de> = (Key<'de>, Tree<'de>);
+
+const TYPE_KEY: Key<'_> =
+    Key { text: Text { line: "\"type\"", escapes: false }, entry: Entry::new(Tag::Key, 0..6) };
 
 /// The members that a struct gets: `type`, `msg_id` and `in_reply_to` only if it has these fields.
 struct Visible<'de, 't> {
@@ -150,19 +153,19 @@ impl<'de> Iterator for Visible<'de, '_> {
             let (key, value) = self.members.next()?;
             let is_hidden = key.reserved().is_some_and(|field| !self.fields.contains(&field.name()));
             if !is_hidden && !self.source.is_superseded(key) {
-                return Some((Text { line: text.get(key.range())?, ..text }, value));
+                return Some((Key { text, entry: key }, value));
             }
         }
     }
 }
 
 /// The [`Visible`] members for most structs.
-struct Unreserved<'de> {
-    text: Text<'de>,
+struct Unreserved<'de, 't> {
+    source: &'t Source<'de, 't>,
     members: Pairs<'de>,
 }
 
-impl<'de> Iterator for Unreserved<'de> {
+impl<'de> Iterator for Unreserved<'de, '_> {
     type Item = Member<'de>;
 
     #[inline(always)]
@@ -170,7 +173,7 @@ impl<'de> Iterator for Unreserved<'de> {
         loop {
             let (key, value) = self.members.next()?;
             if key.reserved().is_none() {
-                return Some((Text { line: self.text.get(key.range())?, ..self.text }, value));
+                return Some((Key { text: self.source.text, entry: key }, value));
             }
         }
     }
@@ -188,10 +191,10 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
 
     #[inline(always)]
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
-        let Some((text, value)) = self.members.next() else { return Ok(None) };
+        let Some((key, value)) = self.members.next() else { return Ok(None) };
         self.value = value;
 
-        seed.deserialize(Key(text)).map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
+        seed.deserialize(key).map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 
     #[inline(always)]

@@ -117,7 +117,7 @@ impl Network {
         now: Duration,
     ) -> Result<Option<Response>, NodeError> {
         self.route(message, now).map_err(|error| {
-            let line = beginning(message.line(), EXCERPT_MAX).into_owned();
+            let line = beginning(&String::from_utf8_lossy(message.line()), EXCERPT_MAX).into_owned();
             NodeError::Message { error, line }
         })
     }
@@ -132,7 +132,7 @@ impl Network {
 
         self.has_calls = true;
         if message.dest == NODE {
-            self.inbox.start_line().extend_from_slice(message.line().as_bytes());
+            self.inbox.start_line().extend_from_slice(message.line());
             self.inbox.end_line();
         } else {
             self.call_service(message)?;
