@@ -7,6 +7,9 @@ use wide::u8x16;
 /// Number of bytes that are compared at once.
 pub(crate) const WIDTH: usize = 16;
 
+/// Number of bytes whose bits fill a `u64`.
+pub(crate) const BLOCK: usize = 4 * WIDTH;
+
 /// One bit for each byte. The first byte has the lowest bit.
 pub(crate) type Bits = u32;
 
@@ -31,6 +34,18 @@ pub(crate) fn specials(bytes: &[u8; WIDTH]) -> Bits {
 pub(crate) fn non_digits(bytes: &[u8; WIDTH]) -> Bits {
     let numbers = u8x16::from_array(*bytes) - u8x16::splat(b'0');
     numbers.max(u8x16::splat(10)).simd_eq(numbers).to_bitmask()
+}
+
+/// Finds a byte in a block. The first position has the lowest bit.
+#[inline(always)]
+pub(crate) fn positions(block: &[u8; BLOCK], byte: u8) -> u64 {
+    bits(block, |bytes| equal(bytes, &[byte; WIDTH]))
+}
+
+/// Joins the results of `find` for the parts of a block.
+#[inline(always)]
+pub(crate) fn bits(block: &[u8; BLOCK], find: impl Fn(&[u8; WIDTH]) -> Bits) -> u64 {
+    block.as_chunks().0.iter().rfold(0, |bits, bytes| bits << WIDTH | u64::from(find(bytes)))
 }
 
 #[cfg(test)]

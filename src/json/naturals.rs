@@ -2,13 +2,10 @@
 
 use memchr::memchr_iter;
 
-use super::lanes::{Bits, WIDTH, equal, non_digits};
+use super::lanes::{BLOCK, bits, non_digits, positions};
 use super::scalar::{digits_len, leading_digits};
 use super::scan::block;
 use super::tape::{Entry, Tag, Tree, narrow};
-
-/// Number of bytes that are checked at once.
-const BLOCK: usize = 4 * WIDTH;
 
 /// Returns the bytes and the elements of the array at the start of `text`.
 ///
@@ -64,17 +61,6 @@ fn non_empty_len(text: &[u8]) -> Option<(usize, usize)> {
         let last_comma = commas.checked_ilog2()? as usize;
         rest = &rest[last_comma + 1..];
     }
-}
-
-/// Finds a byte in a block. The first position has the lowest bit.
-#[inline(always)]
-fn positions(block: &[u8; BLOCK], byte: u8) -> u64 {
-    bits(block, |bytes| equal(bytes, &[byte; WIDTH]))
-}
-
-#[inline(always)]
-fn bits(block: &[u8; BLOCK], find: impl Fn(&[u8; WIDTH]) -> Bits) -> u64 {
-    block.as_chunks().0.iter().rfold(0, |bits, bytes| bits << WIDTH | u64::from(find(bytes)))
 }
 
 /// The numbers in a checked array.

@@ -4,25 +4,12 @@ use std::num::NonZero;
 
 use memchr::{memchr, memchr2};
 
-use super::lanes::{Bits, WIDTH, equal, specials};
+use super::lanes::{BLOCK, WIDTH, equal, positions, specials};
 
 /// The `SIZE` bytes from `start` on.
 #[inline(always)]
 pub(crate) fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
     bytes.get(start..start.wrapping_add(SIZE))?.first_chunk()
-}
-
-/// Finds the positions at which two texts of 32 bytes have the same byte.
-#[inline(always)]
-pub(crate) fn equal_32(left: &[u8; 2 * WIDTH], right: &[u8; 2 * WIDTH]) -> Bits {
-    let [left_low, left_high] = halves(left);
-    let [right_low, right_high] = halves(right);
-    equal(left_low, right_low) | equal(left_high, right_high) << WIDTH
-}
-
-#[inline(always)]
-fn halves(bytes: &[u8; 2 * WIDTH]) -> &[[u8; WIDTH]; 2] {
-    bytes.as_chunks().0.try_into().expect("they are two")
 }
 
 /// Finds the first quote, backslash or control character.
@@ -128,6 +115,38 @@ const IS_SPECIAL: &[bool; 256] = &{
     table[b'\\' as usize] = true;
     table
 };
+
+/// The positions of the newlines in a text that is followed by [`PADDING`](super::index::PADDING).
+pub(crate) struct Newlines<'a> {
+    padded: &'a [u8],
+    /// The end of the last block that was compared.
+    end: usize,
+    /// The newlines of that block that are not returned yet.
+    found: u64,
+}
+
+impl<'a> Newlines<'a> {
+    /// Searches from `start` on.
+    #[inline(always)]
+    pub(crate) const fn new(padded: &'a [u8], start: usize) -> Self {
+        Self { padded, end: start, found: 0 }
+    }
+}
+
+impl Iterator for Newlines<'_> {
+    type Item = usize;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<usize> {
+        while self.found == 0 {
+            self.found = positions(block(self.padded, self.end)?, b'\n');
+            self.end += BLOCK;
+        }
+        let position = self.end - BLOCK + self.found.trailing_zeros() as usize;
+        self.found &= self.found - 1;
+        Some(position)
+    }
+}
 
 /// Returns the length of the first line, and whether it has a backslash. Returns `None` if there is no newline.
 #[inline(always)]

@@ -7,7 +7,6 @@ use std::ops::Range;
 
 use crate::json::grammar::{check, is_white_space};
 use crate::json::index::Tokens;
-use crate::json::lanes::WIDTH;
 use crate::json::members::Reserved;
 use crate::json::naturals::naturals_len;
 use crate::json::scalar::find_invalid_escape;
@@ -46,8 +45,7 @@ impl Parts {
         if text.escapes && find_invalid_escape(tokens.bytes.get(line.clone())?).is_some() {
             return None;
         }
-        let (b'{', _, inside) = step(tokens.bytes, tokens.starts)? else { return None };
-        let (end, rest) = Walk { text, tokens, tape, parts: self }.envelope(inside)?;
+        let (end, rest) = Walk { text, tokens, tape, parts: self }.envelope()?;
         // A newline is white space, so the object can also end in a later line.
         (end == line.end || is_blank(tokens.bytes.get(end..line.end)?)).then_some(rest)
     }
@@ -68,6 +66,25 @@ fn step<'t>(bytes: &[u8], starts: Starts<'t>) -> Option<(u8, usize, Starts<'t>)>
     Some((*bytes.get(at as usize)?, at as usize, rest))
 }
 
+/// Whether a head begins with a text of at least four bytes. Words of that size are compared without a register.
+#[inline(always)]
+fn begins_with<const LENGTH: usize>(head: &Head, text: &[u8; LENGTH]) -> bool {
+    let is_equal = |at: usize| head[at.min(LENGTH - 4)..][..4] == text[at.min(LENGTH - 4)..][..4];
+    is_equal(0) && is_equal(4) && (LENGTH <= 8 || is_equal(8)) && (LENGTH <= 12 || is_equal(12))
+}
+
+/// Checks that the text at an offset has one of two spellings: that of Maelstrom, or that of Python.
+#[inline(always)]
+fn expect<const COMPACT: usize, const SPACED: usize>(
+    bytes: &[u8],
+    at: u32,
+    compact: &[u8; COMPACT],
+    spaced: &[u8; SPACED],
+) -> Option<()> {
+    let head = block(bytes, at as usize)?;
+    (begins_with(head, compact) || begins_with(head, spaced)).then_some(())
+}
+
 /// The first four tokens of a member of an object.
 #[derive(Clone, Copy)]
 struct Member<'t> {
@@ -79,16 +96,14 @@ struct Member<'t> {
     key_head: &'t Head,
     value_head: &'t Head,
     /// The byte before `next`, and the byte at it.
-    tail: [u8; 2],
-    /// The tokens after `next`.
-    rest: Starts<'t>,
+    tail: &'t [u8; 2],
 }
 
 impl<'t> Member<'t> {
     #[inline(always)]
     fn at(bytes: &'t [u8], starts: Starts<'t>) -> Option<Self> {
-        let (&[key, colon, value, next], rest) = starts.split_first_chunk()?;
-        let tail = *block(bytes, next.wrapping_sub(1) as usize)?;
+        let &[key, colon, value, next] = starts.first_chunk()?;
+        let tail = block(bytes, next.wrapping_sub(1) as usize)?;
         let [key, colon, value, next] = [key as usize, colon as usize, value as usize, next as usize];
         Some(Self {
             key,
@@ -98,28 +113,7 @@ impl<'t> Member<'t> {
             key_head: block(bytes, key)?,
             value_head: block(bytes, value)?,
             tail,
-            rest,
         })
-    }
-
-    /// Whether the member begins with this key and colon.
-    #[inline(always)]
-    fn begins_with<const LENGTH: usize>(self, text: &[u8; LENGTH]) -> bool {
-        let mut expected = [0; WIDTH];
-        expected[..LENGTH].copy_from_slice(text);
-        let word = |head: &Head, index: usize| u64::from_le_bytes(head.as_chunks().0[index]);
-        let difference = |index| word(self.key_head, index) ^ word(&expected, index);
-        if LENGTH <= 8 {
-            difference(0) << (64 - 8 * LENGTH) == 0
-        } else {
-            difference(0) == 0 && difference(1) << (128 - 8 * LENGTH) == 0
-        }
-    }
-
-    /// Whether the key is a string, and its colon follows without white space.
-    #[inline(always)]
-    fn has_tight_key(self, bytes: &[u8]) -> bool {
-        self.key_head[0] == b'"' && block(bytes, narrow(self.colon).wrapping_sub(1) as usize) == Some(b"\":")
     }
 
     /// The value, if it is a string without white space after it.
@@ -136,15 +130,35 @@ impl<'t> Member<'t> {
             .then(|| Entry::new(Tag::Natural, self.value..self.next))
     }
 
-    /// What [`step`] returns after a string or scalar.
+    /// Writes a field of a body, if it has no white space before its colon, and a string or a [`Tag::Natural`].
     #[inline(always)]
-    const fn separator(self) -> (u8, usize, Starts<'t>) {
-        (self.tail[1], self.next, self.rest)
+    fn write_usual(
+        self,
+        bytes: &[u8],
+        escapes: bool,
+        pair: &mut [Entry; 2],
+        parts: &mut Parts,
+    ) -> Option<()> {
+        let key = Entry::new(Tag::Key, self.key..self.colon);
+        if begins_with(self.key_head, br#""type":"#) {
+            *pair = [key.marked(Reserved::Type), *parts.kind.insert(self.string()?)];
+        } else if begins_with(self.key_head, br#""msg_id":"#) {
+            *pair = [key.marked(Reserved::MsgId), *parts.msg_id.insert(self.natural()?)];
+        } else if begins_with(self.key_head, br#""in_reply_to":"#) {
+            *pair = [key.marked(Reserved::InReplyTo), *parts.in_reply_to.insert(self.natural()?)];
+        } else {
+            let before_colon = narrow(self.colon).wrapping_sub(1) as usize;
+            if escapes || self.key_head[0] != b'"' || block(bytes, before_colon)? != b"\":" {
+                return None;
+            }
+            *pair = [key, self.string().or_else(|| self.natural())?];
+        }
+        Some(())
     }
 }
 
-/// The loops over the envelope and the body read each member that has its usual spelling. They pass any other member to a
-/// method that is not inlined, and continue after it.
+/// The walk steps over the members that have their usual order and spelling. It passes each other member to a method that is
+/// not inlined, and continues after it.
 struct Walk<'w, 't> {
     text: &'w Text<'w>,
     tokens: &'w Tokens<'t>,
@@ -153,68 +167,75 @@ struct Walk<'w, 't> {
 }
 
 impl<'t> Walk<'_, 't> {
-    /// Reads the envelope from the token after its bracket on. Returns its end, and the tokens after it.
+    /// Reads the envelope. Returns its end, and the tokens after it.
     #[inline(always)]
-    fn envelope(&mut self, inside: Starts<'t>) -> Option<(usize, Starts<'t>)> {
-        let bytes = self.tokens.bytes;
-        let mut starts = inside;
-        while let Some(member) = Member::at(bytes, starts) {
-            let separator = if member.begins_with(br#""src":"#)
-                && let Some(src) = member.string()
-            {
-                self.parts.src = Some(src);
-                member.separator()
-            } else if member.begins_with(br#""dest":"#)
-                && let Some(dest) = member.string()
-            {
-                self.parts.dest = Some(dest);
-                member.separator()
-            } else if member.begins_with(br#""id":"#)
-                && let Some(id) = member.natural()
-            {
-                self.parts.id = Some(id);
-                member.separator()
-            } else if member.begins_with(br#""body":"#)
-                && member.value_head[0] == b'{'
-                && self.parts.body.is_none()
-            {
-                step(bytes, self.body(member.value, &starts[3..])?)?
-            } else if let Some(rest) = self.reborrow().any_in_envelope(starts) {
-                step(bytes, rest)?
-            } else {
-                break;
+    fn envelope(&mut self) -> Option<(usize, Starts<'t>)> {
+        let Tokens { bytes, starts, .. } = *self.tokens;
+        let mut rest = if let Some((start, inside)) = self.up_to_body(starts) {
+            self.body(start, inside)?
+        } else {
+            let (b'{', _, inside) = step(bytes, starts)? else { return None };
+            let Some(rest) = self.reborrow().any_in_envelope(inside) else {
+                return end_of_empty(bytes, inside);
             };
+            rest
+        };
 
-            match separator {
-                (b',', _, rest) => starts = rest,
+        loop {
+            match step(bytes, rest)? {
                 (b'}', at, rest) => return Some((at + 1, rest)),
+                (b',', _, member) => rest = self.reborrow().any_in_envelope(member)?,
                 _ => return None,
             }
         }
-        end_of_empty(bytes, inside)
+    }
+
+    /// Steps over `id`, `src` and `dest`, if they have Maelstrom's order. Returns the start of the body, and its tokens.
+    #[inline(always)]
+    fn up_to_body(&mut self, starts: Starts<'t>) -> Option<(usize, Starts<'t>)> {
+        let bytes = self.tokens.bytes;
+        let (&[open, _, _, id, after_id], _) = starts.split_first_chunk()?;
+        let starts = if begins_with(block(bytes, open as usize)?, br#"{"id":"#) {
+            expect(bytes, after_id, br#","src":""#, br#", "src": ""#)?;
+            is_natural(block(bytes, id as usize)?, after_id.wrapping_sub(id) as usize).then_some(())?;
+            self.parts.id = Some(Entry::new(Tag::Natural, id as usize..after_id as usize));
+            &starts[4..]
+        } else {
+            expect(bytes, open, br#"{"src":""#, br#"{"src": ""#)?;
+            starts
+        };
+
+        let (&[_, _, _, src, after_src, _, _, dest, after_dest, _, _, body], inside) =
+            starts.split_first_chunk()?;
+        expect(bytes, after_src.wrapping_sub(1), br#"","dest":""#, br#"", "dest": ""#)?;
+        expect(bytes, after_dest.wrapping_sub(1), br#"","body":{"#, br#"", "body": {"#)?;
+        self.parts.src = Some(Entry::new(Tag::String, src as usize..after_src as usize));
+        self.parts.dest = Some(Entry::new(Tag::String, dest as usize..after_dest as usize));
+        Some((body as usize, inside))
     }
 
     /// Reads a body that begins at `start`, from the token after its bracket on. Returns the tokens after it.
     #[inline(always)]
     fn body(&mut self, start: usize, inside: Starts<'t>) -> Option<Starts<'t>> {
-        let bytes = self.tokens.bytes;
+        let (bytes, escapes) = (self.tokens.bytes, self.text.escapes);
         let (mut starts, mut count) = (inside, 0);
-        let (end, rest) = loop {
-            let Some(member) = Member::at(bytes, starts) else { break end_of_empty(bytes, inside)? };
-            let separator = if let Some(pair) = self.tape.pair(count)
-                && let Some(usual) = usual_field(member, bytes, self.text.escapes, self.parts)
-            {
-                *pair = usual;
-                count += 2;
-                member.separator()
-            } else if let Some(rest) = self.reborrow().any_in_body(starts, count) {
-                count += 2 + self.tape.root(count + 1).inner_len();
-                step(bytes, rest)?
-            } else {
+        let (end, rest) = 'body: loop {
+            for pair in self.tape.pairs_from(count) {
+                let Some(member) = Member::at(bytes, starts) else { break };
+                let Some(()) = member.write_usual(bytes, escapes, pair, self.parts) else { break };
+                (starts, count) = (&starts[4..], count + 2);
+                match member.tail[1] {
+                    b',' => {}
+                    b'}' => break 'body (member.next + 1, starts),
+                    _ => return None,
+                }
+            }
+
+            let Some(rest) = self.reborrow().any_in_body(starts, count) else {
                 break end_of_empty(bytes, inside)?;
             };
-
-            match separator {
+            count += 2 + self.tape.root(count + 1).inner_len();
+            match step(bytes, rest)? {
                 (b',', _, rest) => starts = rest,
                 (b'}', at, rest) => break (at + 1, rest),
                 _ => return None,
@@ -231,7 +252,6 @@ impl<'t> Walk<'_, 't> {
     }
 
     /// Reads any member of the envelope, and returns the tokens after it.
-    #[cold]
     #[inline(never)]
     fn any_in_envelope(mut self, starts: Starts<'t>) -> Option<Starts<'t>> {
         let member = Member::at(self.tokens.bytes, starts)?;
@@ -270,7 +290,7 @@ impl<'t> Walk<'_, 't> {
         } else {
             Reserved::of(self.tokens.bytes.get(key.inside())?)
         };
-        let pair = self.tape.pair(index)?;
+        let pair = self.tape.room(index, 2);
         pair[0] = reserved.map_or(key, |name| key.marked(name));
         match reserved {
             Some(Reserved::Type) => self.parts.kind = Some(pair[1]),
@@ -315,23 +335,6 @@ impl<'t> Walk<'_, 't> {
         };
         self.tape.room(index, 1)[0] = entry;
         starts.get(token_count..)
-    }
-}
-
-/// Returns the entries of a field that has the usual spelling, and a string or a [`Tag::Natural`]. Notes a reserved one.
-#[inline(always)]
-fn usual_field(member: Member<'_>, bytes: &[u8], escapes: bool, parts: &mut Parts) -> Option<[Entry; 2]> {
-    let key = Entry::new(Tag::Key, member.key..member.colon);
-    if member.begins_with(br#""type":"#) {
-        Some([key.marked(Reserved::Type), *parts.kind.insert(member.string()?)])
-    } else if member.begins_with(br#""msg_id":"#) {
-        Some([key.marked(Reserved::MsgId), *parts.msg_id.insert(member.natural()?)])
-    } else if member.begins_with(br#""in_reply_to":"#) {
-        Some([key.marked(Reserved::InReplyTo), *parts.in_reply_to.insert(member.natural()?)])
-    } else if !escapes && member.has_tight_key(bytes) {
-        Some([key, member.string().or_else(|| member.natural())?])
-    } else {
-        None
     }
 }
 

@@ -43,7 +43,7 @@ impl<'de> Deserializer<'de> for Key<'de> {
     #[inline(always)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.text.get(self.entry.inside()) {
-            Some(name) if !self.text.escapes || !name.contains('\\') => visitor.visit_borrowed_str(name),
+            Some(name) if !self.text.escapes => visitor.visit_borrowed_str(name),
             _ => self.with_reader(|reader| reader.deserialize_str(visitor)),
         }
     }

@@ -149,16 +149,34 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     members: &Tree<'de>,
     kind: &str,
 ) -> Result<T, SchemaError> {
-    let mut attempt = Attempt::default();
-    // With only one call, the compiler inlines the derived code, and the result stays in registers.
+    let source = Source::new(*line);
+    let body = BodyReader {
+        source: &source,
+        members,
+        kind,
+        type_field: TypeField::Unused,
+        probe: probe_reserved::<T>,
+    };
+    T::deserialize(body).or_else(|error| read_again(line, members, kind, error))
+}
+
+/// Makes the further attempts to read a body that `T` has refused.
+#[cold]
+#[inline(never)]
+fn read_again<'de, T: Deserialize<'de>>(
+    line: &Text<'de>,
+    members: &Tree<'de>,
+    kind: &str,
+    error: Error,
+) -> Result<T, SchemaError> {
+    let (mut attempt, mut first) = (Attempt::default(), Some(error));
     loop {
         let source = Source { superseded: &attempt.superseded, ..Source::new(*line) };
         let type_field = if attempt.first_error.is_some() { TypeField::Kept } else { TypeField::Unused };
-        // A reader that is kept for an error would be copied for each message.
-        let body = || BodyReader { source: &source, members, kind, type_field, probe: probe_reserved::<T> };
-        match T::deserialize(body()) {
+        let body = BodyReader { source: &source, members, kind, type_field, probe: probe_reserved::<T> };
+        match first.take().map_or_else(|| T::deserialize(body), Err) {
             Ok(value) => return Ok(value),
-            Err(error) => match after_error(body(), error, attempt.first_error.take()) {
+            Err(error) => match after_error(body, error, attempt.first_error.take()) {
                 ControlFlow::Break(result) => return result,
                 ControlFlow::Continue(next) => attempt = next,
             },
