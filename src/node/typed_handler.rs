@@ -6,6 +6,7 @@ use super::config::Config;
 use super::context::Context;
 use super::handler::{Handler, unexpected_record};
 use super::request::Request;
+use crate::json::typed::FirstError;
 use crate::store::BadRecord;
 use crate::wire::error::RpcError;
 
@@ -99,7 +100,11 @@ pub trait TypedHandler: Sized + 'static {
 impl<H: TypedHandler> Handler for H {
     #[inline]
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        TypedHandler::on_request(self, request.parse()?, request, cx)
+        // The result of `request.parse()` would be copied twice.
+        match request.parse_first() {
+            Ok(body) => TypedHandler::on_request(self, body, request, cx),
+            Err(error) => handle_refused(self, error, request, cx),
+        }
     }
 
     fn config() -> Config {
@@ -125,4 +130,17 @@ impl<H: TypedHandler> Handler for H {
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         TypedHandler::recover(self, record)
     }
+}
+
+/// Handles a request whose body the first attempt could not read.
+#[cold]
+#[inline(never)]
+fn handle_refused<H: TypedHandler>(
+    handler: &mut H,
+    error: FirstError,
+    request: &Request<'_>,
+    cx: &mut Context<'_, H>,
+) -> Result<(), RpcError> {
+    let body = request.parse_again(error).map_err(|error| request.refusal(error))?;
+    TypedHandler::on_request(handler, body, request, cx)
 }

@@ -9,7 +9,7 @@ use crate::json::grammar::{check, is_white_space};
 use crate::json::index::Tokens;
 use crate::json::members::Reserved;
 use crate::json::naturals::naturals_len;
-use crate::json::scalar::find_invalid_escape;
+use crate::json::scalar::{find_invalid_escape, short_scalar};
 use crate::json::scan::block;
 use crate::json::tape::{Entry, Tag, Tape, narrow};
 use crate::json::text::{MAX_DEPTH, Text};
@@ -101,7 +101,7 @@ struct Member<'t> {
 
 impl<'t> Member<'t> {
     #[inline(always)]
-    fn at(bytes: &'t [u8], starts: Starts<'t>) -> Option<Self> {
+    fn at(bytes: &'t [u8], starts: &[u32]) -> Option<Self> {
         let &[key, colon, value, next] = starts.first_chunk()?;
         let tail = block(bytes, next.wrapping_sub(1) as usize)?;
         let [key, colon, value, next] = [key as usize, colon as usize, value as usize, next as usize];
@@ -130,7 +130,14 @@ impl<'t> Member<'t> {
             .then(|| Entry::new(Tag::Natural, self.value..self.next))
     }
 
-    /// Writes a field of a body, if it has no white space before its colon, and a string or a [`Tag::Natural`].
+    /// The value, if it is a literal or a short number.
+    #[inline(always)]
+    fn short_scalar(self) -> Option<Entry> {
+        let (tag, _) = short_scalar(self.value_head, |length| length == self.next.wrapping_sub(self.value))?;
+        Some(Entry::new(tag, self.value..self.next))
+    }
+
+    /// Writes a field of a body, if its value is a string or a short scalar, and no white space follows its key or value.
     #[inline(always)]
     fn write_usual(
         self,
@@ -141,20 +148,44 @@ impl<'t> Member<'t> {
     ) -> Option<()> {
         let key = Entry::new(Tag::Key, self.key..self.colon);
         if begins_with(self.key_head, br#""type":"#) {
-            *pair = [key.marked(Reserved::Type), *parts.kind.insert(self.string()?)];
+            let value = self.string()?;
+            (parts.kind, *pair) = (Some(value), [key.marked(Reserved::Type), value]);
         } else if begins_with(self.key_head, br#""msg_id":"#) {
-            *pair = [key.marked(Reserved::MsgId), *parts.msg_id.insert(self.natural()?)];
+            let value = self.natural()?;
+            (parts.msg_id, *pair) = (Some(value), [key.marked(Reserved::MsgId), value]);
         } else if begins_with(self.key_head, br#""in_reply_to":"#) {
-            *pair = [key.marked(Reserved::InReplyTo), *parts.in_reply_to.insert(self.natural()?)];
+            let value = self.natural()?;
+            (parts.in_reply_to, *pair) = (Some(value), [key.marked(Reserved::InReplyTo), value]);
         } else {
             let before_colon = narrow(self.colon).wrapping_sub(1) as usize;
             if escapes || self.key_head[0] != b'"' || block(bytes, before_colon)? != b"\":" {
                 return None;
             }
-            *pair = [key, self.string().or_else(|| self.natural())?];
+            *pair = [key, self.string().or_else(|| self.natural()).or_else(|| self.short_scalar())?];
         }
         Some(())
     }
+}
+
+/// Writes the first fields of a body into `room`, as long as they are [usual](Member::write_usual). Returns their number.
+#[inline(never)]
+fn usual_fields(
+    bytes: &[u8],
+    starts: Starts<'_>,
+    room: &mut [[Entry; 2]],
+    parts: &mut Parts,
+    escapes: bool,
+) -> usize {
+    let mut count = 0;
+    for (tokens, pair) in starts.as_chunks::<4>().0.iter().zip(room) {
+        let Some(member) = Member::at(bytes, tokens) else { break };
+        let Some(()) = member.write_usual(bytes, escapes, pair, parts) else { break };
+        count += 1;
+        if member.tail[1] != b',' {
+            break;
+        }
+    }
+    count
 }
 
 /// The walk steps over the members that have their usual order and spelling. It passes each other member to a method that is
@@ -217,27 +248,23 @@ impl<'t> Walk<'_, 't> {
     /// Reads a body that begins at `start`, from the token after its bracket on. Returns the tokens after it.
     #[inline(always)]
     fn body(&mut self, start: usize, inside: Starts<'t>) -> Option<Starts<'t>> {
-        let (bytes, escapes) = (self.tokens.bytes, self.text.escapes);
-        let (mut starts, mut count) = (inside, 0);
-        let (end, rest) = 'body: loop {
-            for pair in self.tape.pairs_from(count) {
-                let Some(member) = Member::at(bytes, starts) else { break };
-                let Some(()) = member.write_usual(bytes, escapes, pair, self.parts) else { break };
-                (starts, count) = (&starts[4..], count + 2);
-                match member.tail[1] {
-                    b',' => {}
-                    b'}' => break 'body (member.next + 1, starts),
-                    _ => return None,
-                }
-            }
-
-            let Some(rest) = self.reborrow().any_in_body(starts, count) else {
+        let (bytes, mut starts, mut count) = (self.tokens.bytes, inside, 0);
+        let (end, rest) = loop {
+            let usual =
+                usual_fields(bytes, starts, self.tape.pairs_from(count), self.parts, self.text.escapes);
+            let after_field = if usual > 0 {
+                count += 2 * usual;
+                starts.get(4 * usual - 1..)?
+            } else if let Some(rest) = self.reborrow().any_in_body(starts, count) {
+                count += 2 + self.tape.root(count + 1).inner_len();
+                rest
+            } else {
                 break end_of_empty(bytes, inside)?;
             };
-            count += 2 + self.tape.root(count + 1).inner_len();
-            match step(bytes, rest)? {
-                (b',', _, rest) => starts = rest,
+
+            match step(bytes, after_field)? {
                 (b'}', at, rest) => break (at + 1, rest),
+                (b',', _, rest) => starts = rest,
                 _ => return None,
             }
         };

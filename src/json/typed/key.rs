@@ -3,49 +3,29 @@
 use serde_core::de::{Deserializer, Visitor};
 
 use super::error::Error;
-use super::read::{Reader, Source};
-use crate::json::tape::{Entry, Tag, Tree};
-use crate::json::text::Text;
+use super::read::Reader;
 
-/// A key in its text. As a string without escapes, it needs no [`Reader`].
-#[derive(Clone, Copy)]
-pub(super) struct Key<'de> {
-    pub(super) text: Text<'de>,
-    pub(super) entry: Entry,
-}
-
-impl<'de> Key<'de> {
-    #[inline(always)]
-    fn with_reader<T>(self, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
-        with_reader(&self.text.line[self.entry.range()], self.text.escapes, read)
-    }
-}
-
-/// Takes the parts of a key one by one, so that they stay in registers.
-#[inline(never)]
-fn with_reader<'de, T>(line: &'de str, escapes: bool, read: impl FnOnce(Reader<'de, '_>) -> T) -> T {
-    let whole = Tree::leaf(Entry::new(Tag::Key, 0..line.len()));
-    read(Reader::new(&Source::new(Text { line, escapes }), &whole))
+/// A key without escapes. As a string, it needs so little code that the compiler inlines the comparisons with the fields.
+pub(super) struct PlainKey<'de, 't> {
+    pub(super) name: &'de str,
+    pub(super) reader: Reader<'de, 't>,
 }
 
 macro_rules! forward_to_reader {
     ($($method:ident($($name:ident: $type:ty),*))*) => {$(
         #[inline]
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Error> {
-            self.with_reader(|reader| reader.$method($($name,)* visitor))
+            self.reader.$method($($name,)* visitor)
         }
     )*};
 }
 
-impl<'de> Deserializer<'de> for Key<'de> {
+impl<'de> Deserializer<'de> for PlainKey<'de, '_> {
     type Error = Error;
 
     #[inline(always)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.text.get(self.entry.inside()) {
-            Some(name) if !self.text.escapes => visitor.visit_borrowed_str(name),
-            _ => self.with_reader(|reader| reader.deserialize_str(visitor)),
-        }
+        visitor.visit_borrowed_str(self.name)
     }
 
     #[inline(always)]

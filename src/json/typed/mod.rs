@@ -139,35 +139,33 @@ impl<'de> Parsed<'de, '_> {
     }
 }
 
-/// Reads the body of a message of type `kind`.
+/// The error of the first attempt to read a body.
+pub(crate) struct FirstError(Error);
+
+/// Makes the first attempt to read the body of a message of type `kind`. After an error, call [`read_again`].
+#[inline(always)]
+pub(crate) fn read_first<'de, T: Deserialize<'de>>(
+    line: &Text<'de>,
+    members: &Tree<'de>,
+    kind: &str,
+) -> Result<T, FirstError> {
+    let source = &Source::new(*line);
+    let body =
+        BodyReader { source, members, kind, type_field: TypeField::Unused, probe: probe_reserved::<T> };
+    T::deserialize(body).map_err(FirstError)
+}
+
+/// Makes the further attempts to read a body.
 ///
 /// # Errors
 /// If a value does not fit `T`. The error has the path of this value.
-#[inline]
-pub(crate) fn from_body<'de, T: Deserialize<'de>>(
-    line: &Text<'de>,
-    members: &Tree<'de>,
-    kind: &str,
-) -> Result<T, SchemaError> {
-    let source = Source::new(*line);
-    let body = BodyReader {
-        source: &source,
-        members,
-        kind,
-        type_field: TypeField::Unused,
-        probe: probe_reserved::<T>,
-    };
-    T::deserialize(body).or_else(|error| read_again(line, members, kind, error))
-}
-
-/// Makes the further attempts to read a body that `T` has refused.
 #[cold]
 #[inline(never)]
-fn read_again<'de, T: Deserialize<'de>>(
+pub(crate) fn read_again<'de, T: Deserialize<'de>>(
     line: &Text<'de>,
     members: &Tree<'de>,
     kind: &str,
-    error: Error,
+    FirstError(error): FirstError,
 ) -> Result<T, SchemaError> {
     let (mut attempt, mut first) = (Attempt::default(), Some(error));
     loop {

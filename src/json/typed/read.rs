@@ -52,6 +52,8 @@ pub(super) enum Marks {
 impl<'de> Source<'de, '_> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) const fn new(text: Text<'de>) -> Self {
+        // A copy with the padding would wait for the store of the flag.
+        let text = Text { line: text.line, escapes: text.escapes };
         Self { text, superseded: &[], nans: None, marks: Marks::Ignored }
     }
 

@@ -2,6 +2,7 @@
 
 use std::hash::BuildHasher as _;
 use std::marker::PhantomData;
+use std::ops::Range;
 use std::vec;
 
 use foldhash::fast::FixedState;
@@ -10,13 +11,13 @@ use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, 
 
 use super::buffered::{Probe, Reserved, Shape, known};
 use super::error::{Error, KIND};
-use super::key::Key;
+use super::key::PlainKey;
 use super::locate::superseded;
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use super::type_names::{buffers, is_buffer};
+use crate::json::members;
 use crate::json::tape::{Entry, Pairs, Tag, Tree};
-use crate::json::text::Text;
 use crate::json::value::Value;
 
 #[derive(Clone, Copy)]
@@ -65,8 +66,9 @@ impl<'de> BodyReader<'de, '_> {
         let (types, ids): (Vec<_>, Vec<_>) = reserved.iter().partition(|&&name| name == "type");
 
         let mut members = Vec::new();
-        if let Some(value) = self.members.find(source.text, "type") {
-            members.resize(types.len(), (TYPE_KEY, value));
+        let is_type = |(key, _): &Member<'_>| key.reserved() == Some(members::Reserved::Type);
+        if let Some(member) = self.members.pairs().filter(is_type).last() {
+            members.resize(types.len(), member);
         }
         if has_others {
             members.extend(Visible { source, members: self.members.pairs(), fields: &[] });
@@ -96,7 +98,7 @@ impl<'de> BodyReader<'de, '_> {
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
         let source = self.source;
         let result = if source.superseded.is_empty() && !has_reserved(fields) {
-            let members = Unreserved { source, members: self.members.pairs() };
+            let members = Unreserved(self.members.pairs());
             visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
         } else {
             self.visit_visible(fields, visitor)
@@ -131,10 +133,7 @@ fn has_reserved(fields: &[&str]) -> bool {
 }
 
 /// A key and its value.
-type Member<'de> = (Key<'de>, Tree<'de>);
-
-const TYPE_KEY: Key<'_> =
-    Key { text: Text { line: "\"type\"", escapes: false }, entry: Entry::new(Tag::Key, 0..6) };
+type Member<'de> = (Entry, Tree<'de>);
 
 /// The members that a struct gets: `type`, `msg_id` and `in_reply_to` only if it has these fields.
 struct Visible<'de, 't> {
@@ -148,32 +147,28 @@ impl<'de> Iterator for Visible<'de, '_> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<Member<'de>> {
-        let text = self.source.text;
         loop {
             let (key, value) = self.members.next()?;
             let is_hidden = key.reserved().is_some_and(|field| !self.fields.contains(&field.name()));
             if !is_hidden && !self.source.is_superseded(key) {
-                return Some((Key { text, entry: key }, value));
+                return Some((key, value));
             }
         }
     }
 }
 
 /// The [`Visible`] members for most structs.
-struct Unreserved<'de, 't> {
-    source: &'t Source<'de, 't>,
-    members: Pairs<'de>,
-}
+struct Unreserved<'de>(Pairs<'de>);
 
-impl<'de> Iterator for Unreserved<'de, '_> {
+impl<'de> Iterator for Unreserved<'de> {
     type Item = Member<'de>;
 
     #[inline(always)]
     fn next(&mut self) -> Option<Member<'de>> {
         loop {
-            let (key, value) = self.members.next()?;
+            let (key, value) = self.0.next()?;
             if key.reserved().is_none() {
-                return Some((Key { text: self.source.text, entry: key }, value));
+                return Some((key, value));
             }
         }
     }
@@ -194,7 +189,15 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
         let Some((key, value)) = self.members.next() else { return Ok(None) };
         self.value = value;
 
-        seed.deserialize(key).map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
+        let (text, leaf) = (self.source.text, Tree::leaf(key));
+        let reader = Reader::new(self.source, &leaf);
+        let key = match text.get(key.inside()) {
+            Some(name) if !text.escapes || !has_backslash(name) => {
+                seed.deserialize(PlainKey { name, reader })
+            }
+            _ => read_escaped_key(self.source, key.range(), seed),
+        };
+        key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 
     #[inline(always)]
@@ -207,6 +210,21 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
     fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Error> {
         self.next_value_seed(PhantomData)
     }
+}
+
+#[inline(never)]
+fn has_backslash(name: &str) -> bool {
+    name.bytes().any(|byte| byte == b'\\')
+}
+
+#[cold]
+#[inline(never)]
+fn read_escaped_key<'de, K: DeserializeSeed<'de>>(
+    source: &Source<'de, '_>,
+    key: Range<usize>,
+    seed: K,
+) -> Result<K::Value, Error> {
+    seed.deserialize(Reader::new(source, &Tree::leaf(Entry::new(Tag::Key, key))))
 }
 
 impl<'de> de::Deserializer<'de> for BodyReader<'de, '_> {
