@@ -5,6 +5,8 @@ use std::slice;
 
 use super::error::SyntaxError;
 use super::index::Tokens;
+use super::scalar::short_scalar;
+use super::scan::block;
 use super::tape::{Entry, Tag, Tape, narrow};
 use super::text::excerpt;
 use super::token::{head_at, is_natural, scalar, string};
@@ -69,7 +71,7 @@ impl<'t> Checker<'t, '_> {
                 }
             } else if self.byte == b'[' {
                 self.open(Tag::Array, b']')?;
-                if self.byte != b']' {
+                if self.byte != b']' && !self.leading_numbers() {
                     continue;
                 }
             } else {
@@ -110,6 +112,22 @@ impl<'t> Checker<'t, '_> {
     fn push(&mut self, entry: Entry) {
         self.room[self.count] = entry;
         self.count += 1;
+    }
+
+    /// Steps over the short numbers at the start of an array. Returns whether there was one.
+    #[inline(always)]
+    fn leading_numbers(&mut self) -> bool {
+        if !matches!(self.byte, b'-'..=b'9') {
+            return false;
+        }
+        let rest = self.rest.as_slice();
+        let count = short_scalars(self.bytes, self.at, rest, &mut self.room[self.count..]);
+        if count > 0 {
+            self.count += count;
+            self.rest = rest[2 * count - 2..].iter();
+            self.advance();
+        }
+        count > 0
     }
 
     /// Steps over an opening bracket.
@@ -181,6 +199,26 @@ impl<'t> Checker<'t, '_> {
     const fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
         if self.byte == byte { Ok(()) } else { Err(Violation::Token { at: self.at, expected }) }
     }
+}
+
+/// Writes the [short scalars](short_scalar) from `start` on into `room`, as long as commas join them. Returns their number.
+///
+/// `rest` has the tokens after the first one.
+#[inline(never)]
+fn short_scalars(bytes: &[u8], mut start: usize, rest: &[u32], room: &mut [Entry]) -> usize {
+    let mut count = 0;
+    for (&[end, next], entry) in rest.as_chunks().0.iter().zip(room) {
+        let end = end as usize;
+        let Some(head) = block(bytes, start) else { break };
+        let Some((tag, _)) = short_scalar(head, |length| length == end.wrapping_sub(start)) else { break };
+        *entry = Entry::new(tag, start..end);
+        count += 1;
+        if bytes.get(end) != Some(&b',') {
+            break;
+        }
+        start = next as usize;
+    }
+    count
 }
 
 /// Returns the token at the end of a text. Only an incomplete value reaches it.

@@ -1,6 +1,7 @@
 //! Finds special bytes and newlines in a text.
 
 use std::num::NonZero;
+use std::ops::Range;
 
 use memchr::{memchr, memchr2};
 
@@ -44,6 +45,15 @@ pub(crate) fn has_newline(text: &[u8]) -> bool {
     match text.last_chunk() {
         Some(last) if text.len() < 8 * WIDTH => has(last) || text.as_chunks().0.iter().any(has),
         _ => memchr(b'\n', text).is_some(),
+    }
+}
+
+/// Whether a range of a text has a backslash. Short names need no call of `memchr`.
+#[inline(never)]
+pub(crate) fn has_backslash(text: &[u8], range: Range<usize>) -> bool {
+    match block(text, range.start) {
+        Some(head) if range.len() <= WIDTH => equal(head, &[b'\\'; WIDTH]) & ((1 << range.len()) - 1) != 0,
+        _ => memchr(b'\\', &text[range]).is_some(),
     }
 }
 
@@ -188,6 +198,25 @@ mod tests {
                 assert_eq!(find_special(text.as_bytes()), Some(distance), "{special:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_backslash_counts_only_inside_its_range() {
+        let text = format!("{:20}\\{:20}", "", "");
+        for (start, end) in (0..=41).flat_map(|end| (0..=end).map(move |start| (start, end))) {
+            assert_eq!(
+                has_backslash(text.as_bytes(), start..end),
+                (start..end).contains(&20),
+                "{start}..{end}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_newline_is_found_once() {
+        let text = format!("\n\n{:61}\n\n{:200}\n{:BLOCK$}", "", "", "");
+        assert_eq!(Vec::from_iter(Newlines::new(text.as_bytes(), 0)), [0, 1, 63, 64, 265]);
+        assert_eq!(Newlines::new(text.as_bytes(), 65).next(), Some(265));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use crate::json::grammar::{check, is_white_space};
 use crate::json::index::Tokens;
+use crate::json::lanes::{WIDTH, equal};
 use crate::json::members::Reserved;
 use crate::json::naturals::naturals_len;
 use crate::json::scalar::{find_invalid_escape, short_scalar};
@@ -137,6 +138,13 @@ impl<'t> Member<'t> {
         Some(Entry::new(tag, self.value..self.next))
     }
 
+    /// Whether the key can have a backslash.
+    #[inline(always)]
+    fn may_escape_key(self) -> bool {
+        let plain = (equal(self.key_head, &[b'\\'; WIDTH]) | 1 << WIDTH).trailing_zeros() as usize;
+        self.key + plain < self.colon
+    }
+
     /// Writes a field of a body, if its value is a string or a short scalar, and no white space follows its key or value.
     #[inline(always)]
     fn write_usual(
@@ -158,7 +166,10 @@ impl<'t> Member<'t> {
             (parts.in_reply_to, *pair) = (Some(value), [key.marked(Reserved::InReplyTo), value]);
         } else {
             let before_colon = narrow(self.colon).wrapping_sub(1) as usize;
-            if escapes || self.key_head[0] != b'"' || block(bytes, before_colon)? != b"\":" {
+            if self.key_head[0] != b'"'
+                || block(bytes, before_colon)? != b"\":"
+                || (escapes && self.may_escape_key())
+            {
                 return None;
             }
             *pair = [key, self.string().or_else(|| self.natural()).or_else(|| self.short_scalar())?];

@@ -17,6 +17,7 @@ use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
 use super::type_names::{buffers, is_buffer};
 use crate::json::members;
+use crate::json::scan::has_backslash;
 use crate::json::tape::{Entry, Pairs, Tag, Tree};
 use crate::json::value::Value;
 
@@ -192,7 +193,7 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
         let (text, leaf) = (self.source.text, Tree::leaf(key));
         let reader = Reader::new(self.source, &leaf);
         let key = match text.get(key.inside()) {
-            Some(name) if !text.escapes || !has_backslash(name) => {
+            Some(name) if !text.escapes || !has_backslash(text.line.as_bytes(), key.inside()) => {
                 seed.deserialize(PlainKey { name, reader })
             }
             _ => read_escaped_key(self.source, key.range(), seed),
@@ -210,11 +211,6 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
     fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Error> {
         self.next_value_seed(PhantomData)
     }
-}
-
-#[inline(never)]
-fn has_backslash(name: &str) -> bool {
-    name.bytes().any(|byte| byte == b'\\')
 }
 
 #[cold]
