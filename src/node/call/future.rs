@@ -107,7 +107,7 @@ impl NewWork for Box<UnsentCall> {
         if let Some(current) = &*shared.current.borrow() {
             self.cancellation = Some(Rc::clone(current));
         }
-        shared.push_with(|| Command::SendCall(waiter, self));
+        shared.push(Command::SendCall(waiter, self));
     }
 }
 

@@ -52,7 +52,7 @@ impl<H: 'static> Handle<H> {
 impl NewWork for Duration {
     #[inline(always)]
     fn queue<H, C>(self, waiter: WaiterKey, shared: &Shared<H, C>) {
-        shared.push_with(|| Command::StartSleep(waiter, self));
+        shared.push(Command::StartSleep(waiter, self));
     }
 }
 
@@ -107,7 +107,7 @@ fn start<H, C>(shared: &Shared<H, C>, work: impl NewWork, waker: &Waker) -> Wait
 fn queue_cancellation<H>(shared: &SharedOf<H>, waiter: WaiterKey) {
     shared.waiters.borrow_mut().forget_wake_up(waiter);
     // This command also runs if its task is cancelled.
-    shared.push_with(|| Command::Cancel(waiter));
+    shared.push(Command::Cancel(waiter));
 }
 
 impl<H> Context<'_, H> {

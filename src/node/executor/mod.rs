@@ -31,7 +31,6 @@ pub(super) mod handle;
 pub(super) mod oneshot;
 pub(super) mod rounds;
 pub(super) mod shared;
-mod short_queue;
 pub(super) mod task;
 pub(super) mod task_memory;
 pub(super) mod tasks;

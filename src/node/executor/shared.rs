@@ -1,13 +1,13 @@
 //! The state that the tasks of a node can use while they are polled.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::task::Waker;
 use std::thread;
 
 use super::cancellation::Cancellation;
-use super::short_queue::ShortQueue;
 use super::task_memory::{BoxedFuture, TaskMemory, TaskOutput};
 use super::view::View;
 use super::waiters::{UnsentCall, WaiterKey, Waiters, WakeUp};
@@ -20,7 +20,7 @@ use crate::wire::error::RpcError;
 /// The state that a node shares with its [handles](crate::node::Handle). `C` is the type of a queued closure.
 pub(in crate::node) struct Shared<H, C> {
     /// Commands of tasks, the oldest first.
-    pub(in crate::node) commands: RefCell<ShortQueue<Command<C>>>,
+    pub(in crate::node) commands: RefCell<VecDeque<Command<C>>>,
     pub(in crate::node) waiters: RefCell<Waiters>,
     /// The handler, while tasks are polled or dropped: see [`HandlerBox`](crate::node::running::HandlerBox).
     pub(in crate::node) handler: RefCell<Option<Box<H>>>,
@@ -56,7 +56,7 @@ pub(in crate::node) enum Command<C> {
 impl<H, C> Shared<H, C> {
     pub(in crate::node) fn new(tasks_max: usize) -> Self {
         Self {
-            commands: RefCell::new(ShortQueue::new()),
+            commands: RefCell::new(VecDeque::new()),
             waiters: RefCell::default(),
             handler: RefCell::default(),
             has_used_handler: Cell::new(false),
@@ -73,13 +73,7 @@ impl<H, C> Shared<H, C> {
 
     #[inline(always)]
     pub(in crate::node) fn push(&self, command: Command<C>) {
-        self.push_with(|| command);
-    }
-
-    /// Like [`push`](Self::push), but the command is written in place.
-    #[inline(always)]
-    pub(in crate::node) fn push_with(&self, command: impl FnOnce() -> Command<C>) {
-        self.commands.borrow_mut().push_with(command);
+        self.commands.borrow_mut().push_back(command);
     }
 
     /// Whether a task, or a call with a possible effect, is queued for this request. A dropped future does not stop it.

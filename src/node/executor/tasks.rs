@@ -1,9 +1,10 @@
 //! The tasks of a node: futures that it polls.
 
-use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::task::{Context, Poll};
+
+use slab::Slab;
 
 use super::shared::{Command, Shared};
 use super::task_memory::BoxedFuture;
@@ -16,18 +17,9 @@ use crate::wire::out::OutBuffer;
 
 /// The tasks of a node with a handler of type `H`. `C` is the type of a queued closure.
 pub(in crate::node) struct Tasks<H, C> {
-    /// A `Slab` would copy each new task, and that copy would wait for its stores.
-    places: Vec<Place>,
-    /// The first vacant index, or the number of places if there is none.
-    vacant: usize,
+    running: Slab<Task>,
     pub(in crate::node) woken: WakeQueue,
     pub(in crate::node) shared: Rc<Shared<H, C>>,
-}
-
-enum Place {
-    Running(Task),
-    /// With the next vacant index.
-    Vacant(usize),
 }
 
 struct Task {
@@ -39,21 +31,13 @@ struct Task {
 
 impl<H, C> Tasks<H, C> {
     pub(in crate::node) fn new(limit: usize) -> Self {
-        Self { places: Vec::new(), vacant: 0, woken: WakeQueue::new(), shared: Rc::new(Shared::new(limit)) }
+        Self { running: Slab::new(), woken: WakeQueue::new(), shared: Rc::new(Shared::new(limit)) }
     }
 
     /// Starts a task with a future from [`Shared::new_task`].
     #[inline(always)]
     pub(in crate::node) fn start(&mut self, request: Option<Deferred>, origin: Origin, future: BoxedFuture) {
-        let index = self.vacant;
-        if index == self.places.len() {
-            self.places.push(Place::Vacant(index + 1));
-        }
-        let place = &mut self.places[index];
-        let Place::Vacant(next) = *place else { unreachable!("the list has only vacant places") };
-        // A vacant place owns nothing, and a destructor would keep the task from being written in place.
-        mem::forget(mem::replace(place, Place::Running(Task { future, request, origin })));
-        self.vacant = next;
+        let index = self.running.insert(Task { future, request, origin });
         self.woken.add(index);
     }
 
@@ -66,12 +50,11 @@ impl<H, C> Tasks<H, C> {
     /// Polls the tasks that are woken, and sends the responses of those that end.
     #[inline(always)]
     pub(in crate::node) fn run_round(&mut self, core: &mut Core, out: &mut OutBuffer) {
-        let Self { places, vacant, woken, shared } = self;
+        let Self { running, woken, shared } = self;
         woken.run_round(
             #[inline(always)]
             |index, waker| {
-                let Some(place) = places.get_mut(index) else { return };
-                let Place::Running(task) = place else { return };
+                let Some(task) = running.get_mut(index) else { return };
                 shared.polled.set(Some((index, waker.data())));
                 shared.origin.set(task.origin);
 
@@ -83,8 +66,7 @@ impl<H, C> Tasks<H, C> {
                     return;
                 }
 
-                let ended = mem::replace(place, Place::Vacant(mem::replace(vacant, index)));
-                let Place::Running(Task { future, request, origin }) = ended else { return };
+                let Task { future, request, origin } = running.remove(index);
                 let dropped = catch_unwind(AssertUnwindSafe(|| shared.drop_task(future)));
                 if request.is_none() {
                     core.writer.effects.end_task(origin);
@@ -112,8 +94,7 @@ impl<H, C> Tasks<H, C> {
 
     /// Drops all tasks, and the commands that they leave. A command can hold a handle, and so keep its own queue alive.
     pub(in crate::node) fn clear(&mut self) {
-        self.places.clear();
-        self.vacant = 0;
+        self.running.clear();
         while self.next_command().is_some() {}
     }
 }

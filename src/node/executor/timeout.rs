@@ -72,6 +72,6 @@ struct TimeLimit(Duration);
 impl NewWork for TimeLimit {
     #[inline(always)]
     fn queue<H, C>(self, waiter: WaiterKey, shared: &Shared<H, C>) {
-        shared.push_with(|| Command::StartTimeLimit(waiter, self.0));
+        shared.push(Command::StartTimeLimit(waiter, self.0));
     }
 }

@@ -14,9 +14,6 @@ pub(in crate::node) struct WakeQueue {
     woken: Arc<Woken>,
     /// The tasks that the current round polls. Between rounds, the first tasks of the next one.
     round: Vec<usize>,
-    /// The task that the node has woken while the queue was empty. Most rounds have only this task, which then needs neither
-    /// its signal nor a list. `round` is empty while this is set.
-    alone: Option<usize>,
 }
 
 /// The tasks whose wakers were called. It has locks, because wakers have to be `Sync`.
@@ -45,7 +42,7 @@ impl WakeQueue {
             thread: thread_mark(),
             wake_node: Mutex::default(),
         };
-        Self { signals: Vec::new(), woken: Arc::new(woken), round: Vec::new(), alone: None }
+        Self { signals: Vec::new(), woken: Arc::new(woken), round: Vec::new() }
     }
 
     /// Sets the function that a waker calls on another thread, where it can find the node asleep.
@@ -72,29 +69,6 @@ impl WakeQueue {
     /// Wakes a task between two rounds. It gets the place in the next round that its waker would give it.
     #[inline(always)]
     pub(in crate::node) fn wake(&mut self, index: usize) {
-        if self.is_empty() {
-            self.alone = Some(index);
-        } else {
-            self.wake_after_others(index);
-        }
-    }
-
-    /// Makes the task that was alone the first one of the next round.
-    fn queue_alone(&mut self) {
-        let Some(index) = self.alone.take() else { return };
-        let (signal, _) = &self.signals[index];
-        if signal.is_queued.load(Ordering::Relaxed) {
-            // Its waker was called since, which must not give it a second place.
-            lock(&self.woken.indices).retain(|&woken| woken != index);
-        } else {
-            signal.is_queued.store(true, Ordering::Relaxed);
-        }
-        self.round.push(index);
-    }
-
-    #[inline(never)]
-    fn wake_after_others(&mut self, index: usize) {
-        self.queue_alone();
         // If no task is ahead of this one, it needs no lock to get its place.
         let (signal, _) = &self.signals[index];
         if self.woken.is_any.load(Ordering::Relaxed) {
@@ -107,7 +81,7 @@ impl WakeQueue {
 
     #[inline(always)]
     pub(in crate::node) fn is_empty(&self) -> bool {
-        self.alone.is_none() && !self.woken.is_any.load(Ordering::Relaxed) && self.round.is_empty()
+        !self.woken.is_any.load(Ordering::Relaxed) && self.round.is_empty()
     }
 
     /// Passes each task that is woken to `poll`, with its waker. Tasks that these wake belong to the next round.
@@ -116,16 +90,16 @@ impl WakeQueue {
         if self.woken.is_any.load(Ordering::Relaxed) {
             self.take_woken();
         }
-        let listed = self.round.iter().copied().inspect(|&index| self.signals[index].0.reset());
-        for index in self.alone.take().into_iter().chain(listed) {
-            poll(index, &self.signals[index].1);
+        for &index in &self.round {
+            let (signal, waker) = &self.signals[index];
+            signal.reset();
+            poll(index, waker);
         }
         self.round.clear();
     }
 
     #[inline(never)]
     fn take_woken(&mut self) {
-        self.queue_alone();
         let mut indices = lock(&self.woken.indices);
         self.round.append(&mut indices);
         self.woken.is_any.store(false, Ordering::Relaxed);
@@ -217,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_was_alone_is_polled_first_and_once() {
+    fn a_task_that_the_node_has_woken_first_is_polled_first_and_once() {
         let mut queue = WakeQueue::new();
         (0..2).for_each(|index| queue.add(index));
         let wakers = run_round(&mut queue).1;

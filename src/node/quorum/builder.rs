@@ -183,7 +183,7 @@ impl NewWork for Box<Tally> {
     fn queue<H, C>(mut self, waiter: WaiterKey, shared: &Shared<H, C>) {
         self.origin = shared.origin.get();
         self.cancellation.clone_from(&shared.current.borrow());
-        shared.push_with(|| Command::SendQuorum(waiter, self));
+        shared.push(Command::SendQuorum(waiter, self));
     }
 }
 
