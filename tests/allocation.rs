@@ -275,13 +275,13 @@ fn a_read_in_async_code_allocates_nothing() {
 }
 
 #[test]
-fn a_call_that_is_awaited_directly_allocates_only_the_box_of_its_future() {
+fn a_call_that_is_awaited_directly_allocates_nothing() {
     let handler = messenger::handler_fn(|request, cx| {
         cx.wait(request, async |node| {
             Ok(messenger::Answer::forward(&node.call("lin-kv", "read").field("key", "x").await?.body()))
         })
     });
-    assert_eq!(allocations_per_request(handler, true), 1);
+    assert_eq!(allocations_per_request(handler, true), 0);
 }
 
 #[test]

@@ -41,15 +41,6 @@ pub(crate) fn varying_natural(text: &[u8], digits: Range<usize>) -> u64 {
     }
 }
 
-/// Decodes the digits in the first 1 to 8 bytes of a group, after `sign` bytes (0 or 1) with a minus. It has no branch.
-///
-/// The processor cannot predict random signs and lengths.
-#[inline(always)]
-pub(crate) fn leading_magnitude(group: [u8; GROUP], sign: u8, length: usize) -> u64 {
-    let digits = u64::from_le_bytes(group) + u64::from(sign) * u64::from(b'0' - b'-');
-    eight_digits((digits & DIGIT_BITS[GROUP]) << (8 * (GROUP - length)))
-}
-
 #[inline(never)]
 fn long_natural(text: &[u8], digits: Range<usize>) -> u64 {
     if let Some(values) = digits_at_end::<GROUP>(text, digits.clone()) {

@@ -1,9 +1,8 @@
-//! The grammar of numbers, literals and strings.
+//! The grammar of numbers, literals and escapes.
 
 use memchr::memchr;
 
-use super::lanes::{Bits, WIDTH, non_digits, specials};
-use super::scan::{block, find_special, find_special_far};
+use super::lanes::{Bits, WIDTH, non_digits};
 use super::tape::Tag;
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
@@ -75,14 +74,6 @@ pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
     (non_digits(block) | 1 << WIDTH).trailing_zeros() as usize
 }
 
-/// The length of the integer at the start of a block: `sign` bytes (0 or 1), and digits without a leading zero.
-#[inline(always)]
-pub(crate) fn integer_len(block: &[u8; WIDTH], sign: u8) -> Option<usize> {
-    let length = (non_digits(block) & !Bits::from(sign) | 1 << WIDTH).trailing_zeros() as usize;
-    let first = usize::from(sign);
-    if matches!(block[first], b'1'..=b'9') { Some(length) } else { (length == first + 1).then_some(length) }
-}
-
 /// The tag and the length of a literal, or of a number without an exponent, that ends within a block.
 ///
 /// `ends_at` returns whether the token ends at an offset. `None` does not mean that the text is invalid.
@@ -102,42 +93,6 @@ pub(crate) fn short_scalar(block: &[u8; WIDTH], ends_at: impl Fn(usize) -> bool)
     let length = (ends & (ends - 1)).trailing_zeros() as usize;
     (block.get(whole) == Some(&b'.') && length > whole + 1 && ends_at(length))
         .then_some((Tag::Scalar, length))
-}
-
-/// The number of bytes at the start of a block that a string can have without an escape.
-#[inline(always)]
-pub(crate) fn leading_plain(block: &[u8; WIDTH]) -> usize {
-    (specials(block) | 1 << WIDTH).trailing_zeros() as usize
-}
-
-/// The offset of the closing quote of a string whose inside begins at `start`. Sets `escapes` if it has a backslash.
-#[inline(always)]
-pub(crate) fn string_end(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
-    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    let length = leading_plain(ahead.first_chunk()?);
-    if ahead.get(length) == Some(&b'"') {
-        return Some(start + length);
-    }
-
-    let end = start + length + find_special_far(&bytes[start + length..])?;
-    match bytes[end] {
-        b'"' => Some(end),
-        _ => escaped_string_end(bytes, end, escapes),
-    }
-}
-
-#[cold]
-fn escaped_string_end(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
-    *escapes = true;
-    loop {
-        match bytes.get(end)? {
-            b'"' => return Some(end),
-            b'\\' => end += escape_len(&bytes[end..])?,
-            // A control character, such as the end of the line.
-            ..b' ' => return None,
-            _ => end += find_special(&bytes[end..])?,
-        }
-    }
 }
 
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.

@@ -59,7 +59,7 @@ pub(crate) fn has_backslash(text: &[u8], range: Range<usize>) -> bool {
 
 /// Like [`find_special`], but not inlined, and faster in long texts.
 #[inline(never)]
-pub(crate) fn find_special_far(text: &[u8]) -> Option<usize> {
+fn find_special_far(text: &[u8]) -> Option<usize> {
     /// Up to this number of blocks, the functions for long texts cost more than they save.
     const NEAR: usize = 12;
     const BLOCK: usize = 4096;

@@ -31,7 +31,7 @@ impl<H> Drop for Running<H> {
 ///
 /// A handle is `'static`, so it cannot reach the handler through a reference. The box itself moves into the state that
 /// the handles share. So an access needs no queue, no allocation and no `unsafe` code.
-pub struct HandlerBox<H>(Option<Box<H>>);
+pub(super) struct HandlerBox<H>(Option<Box<H>>);
 
 impl<H> HandlerBox<H> {
     #[inline(always)]

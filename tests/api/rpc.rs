@@ -67,8 +67,8 @@ fn a_forwarded_body_loses_only_its_ids_and_outer_white_space() {
         let mut node = Node::new(forward, Config::default());
         let mut receive = |body: &str| {
             let line = format!(r#"{{"src":"c1","dest":"n1","body":{body}}}"#);
-            let (padded, mut out) = (format!("{line:200}"), OutBuffer::new());
-            node.handle_line(Instant::START, Line::first_of(padded.as_bytes(), line.len()), &mut out);
+            let mut out = OutBuffer::new();
+            node.handle_line(Instant::START, Line::new(line.as_bytes()), &mut out);
             String::from_utf8(out.waiting().to_vec()).unwrap()
         };
         receive(r#"{"type":"init","node_id":"n1","node_ids":["n1","n2"]}"#);
