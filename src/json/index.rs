@@ -96,7 +96,7 @@ mod tests {
 
     /// Finds the tokens byte by byte. Returns `None` for a broken string.
     fn by_definition(text: &[u8]) -> Option<Vec<u32>> {
-        let (mut starts, mut in_string, mut is_escaped, mut in_word) = (Vec::new(), false, false, false);
+        let (mut starts, mut in_string, mut is_escaped, mut follows_word) = (Vec::new(), false, false, false);
         for (at, &byte) in (0..).zip(text) {
             let is_quote = byte == b'"' && !is_escaped;
             is_escaped = byte == b'\\' && !is_escaped;
@@ -108,10 +108,10 @@ mod tests {
 
             let is_space = b" \t\r\n".contains(&byte);
             let is_word = !is_space && !is_quote && !b"{}[]:,".contains(&byte);
-            if !is_space && !(is_word && in_word) {
+            if !(is_space || (is_word && follows_word)) {
                 starts.push(at);
             }
-            (in_string, in_word) = (is_quote, is_word);
+            (in_string, follows_word) = (is_quote, is_word);
         }
         (!in_string).then_some(starts)
     }

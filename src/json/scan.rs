@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn each_newline_is_found_once() {
         let text = format!("\n\n{:61}\n\n{:200}\n{:BLOCK$}", "", "", "");
-        assert_eq!(Vec::from_iter(Newlines::new(text.as_bytes(), 0)), [0, 1, 63, 64, 265]);
+        assert_eq!(Newlines::new(text.as_bytes(), 0).collect::<Vec<_>>(), [0, 1, 63, 64, 265]);
         assert_eq!(Newlines::new(text.as_bytes(), 65).next(), Some(265));
     }
 
