@@ -35,7 +35,7 @@ pub(super) struct TurnLog {
     panic: Option<String>,
     /// Whether the node has panicked since [`take_new_panic`](Self::take_new_panic).
     has_new_panic: bool,
-    /// The error of the last record, if that record was refused.
+    /// The error of the last record that was refused, unless a snapshot has replaced it.
     pub(super) refusal: Option<Box<str>>,
     halt: Option<Box<Halt>>,
 }
@@ -72,7 +72,6 @@ impl TurnLog {
     #[inline]
     pub(super) fn records(&mut self) -> &mut Records {
         self.note_use();
-        self.refusal = None;
         if self.lacks_folder {
             self.halt.get_or_insert_with(|| Box::new(Halt::NoFolder));
         }
@@ -105,7 +104,7 @@ impl TurnLog {
         self.has_new_panic && mem::take(&mut self.has_new_panic)
     }
 
-    /// Halts the node if its last record was refused.
+    /// Halts the node if a record was refused.
     #[cold]
     pub(super) fn halt_after_refusal(&mut self) {
         if let Some(text) = self.refusal.take() {

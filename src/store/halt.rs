@@ -19,8 +19,8 @@ impl fmt::Display for Halt {
         match self {
             Self::Panic(text) => write!(
                 f,
-                "the node halts, because its state after a panic must not become durable. A restart recovers the \
-                 last commit. The panic: {text}"
+                "the node halts, because its state after a panic must not become durable. With a data folder, a restart \
+                 recovers the last commit. The panic: {text}"
             ),
             Self::RefusedRecord(text) => {
                 write!(f, "the node halts, because its responses would acknowledge what is not stored: {text}")

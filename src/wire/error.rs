@@ -88,7 +88,8 @@ impl fmt::Debug for ErrorCode {
 ///
 /// The request's code is its handler, and the tasks, callbacks and one-shot timers that this code starts. A change of the
 /// handler's state does not count, and neither does what other code sends for the request, such as a periodic timer. A one-shot
-/// timer counts only from the moment at which it sends.
+/// timer counts only from the moment at which it sends. So does a task if you call `answer_error`, because that task can be
+/// the caller.
 ///
 /// A code that you choose, with [`new`](Self::new) or [`or_code`](OrCode::or_code), always reaches the client.
 #[derive(Clone)]

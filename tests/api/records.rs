@@ -340,7 +340,8 @@ fn a_key_keeps_its_type() {
     check_round_trip(WithTag::Inner(numbers.clone()));
     check_round_trip(WithRest { own: 1, rest: BTreeMap::from([("numbers".to_owned(), numbers.clone())]) });
     check_round_trip(Either::<Pair, _>::Second(BTreeMap::from([(0_u64, 10_u64), (1, 20)])));
-    check_round_trip(Either::<BTreeMap<String, u8>, _>::Second(numbers));
+    check_round_trip(Either::<u8, _>::Second(numbers));
+    check_round_trip(WithTag::Inner(BTreeMap::from([(raw("5"), 1), (raw(r#""5""#), 2)])));
 }
 
 #[test]
@@ -356,6 +357,28 @@ fn a_type_can_read_its_integer_keys_as_strings() {
     let record = record_of((WithTag::Inner(BTreeMap::from([(5, 1)])), exact.clone()));
     let expected = (WithTag::Inner(BTreeMap::from([("5".to_owned(), 1)])), exact);
     assert_eq!(parse_record(record.as_bytes()), Ok(expected));
+}
+
+/// serde hides the errors inside these types, so only the first attempt counts.
+#[test]
+fn integer_keys_are_strings_first_inside_serde_s_buffer() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Parsed {
+        #[serde(deserialize_with = "parse_keys")]
+        map: BTreeMap<u16, u8>,
+    }
+
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Any {}
+
+    fn parse_keys<'de, D: serde::Deserializer<'de>>(keys: D) -> Result<BTreeMap<u16, u8>, D::Error> {
+        let map = BTreeMap::<String, u8>::deserialize(keys)?;
+        Ok(map.into_iter().map(|(key, value)| (key.parse().unwrap(), value)).collect())
+    }
+
+    let parsed = Parsed { map: BTreeMap::from([(5, 1)]) };
+    check_round_trip(WithRest { own: 1, rest: Some(parsed.clone()) });
+    check_round_trip(Either::<_, Any>::First(parsed));
 }
 
 /// A value that serde can buffer.

@@ -110,6 +110,7 @@ impl Handler for Bank {
         }
         if self.is_refused_at_turn_end {
             _ = cx.snapshot_with(&f64::INFINITY);
+            _ = cx.persist_with(&self.balances);
         }
     }
 

@@ -17,7 +17,7 @@ use serde_core::de::{
 
 use super::error::{Error, array_of, numbered_nan};
 use super::name::{RAW_VALUE, is_exact};
-use super::record_rules::KEY_MARK;
+use super::record_rules::{INTEGER_MARK, KEY_MARK};
 use crate::json::naturals::Naturals;
 use crate::json::number::{Number, double, natural, varying_natural};
 use crate::json::scalar::scalar_len;
@@ -40,13 +40,15 @@ pub(super) struct Source<'de, 't> {
 }
 
 /// Which types read a key with a [`KEY_MARK`] without its quotes.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Marks {
     Ignored,
     /// Those that copy its text, such as [`Value`].
     ForText,
     /// Also those that accept any value, such as serde's buffer.
     ForAny,
+    /// The same, also for a key with an [`INTEGER_MARK`].
+    WithIntegers,
 }
 
 impl<'de> Source<'de, '_> {
@@ -122,7 +124,12 @@ impl<'de, 't> Reader<'de, 't> {
     #[cold]
     #[inline(never)]
     fn scalar_before_mark(self) -> Option<Range<usize>> {
-        let is_marked = self.tag() == Tag::Key && self.source.bytes()[self.tree.root.range().end] == KEY_MARK;
+        let is_marked = self.tag() == Tag::Key
+            && match self.source.bytes()[self.tree.root.range().end] {
+                KEY_MARK => true,
+                INTEGER_MARK => self.source.marks == Marks::WithIntegers,
+                _ => false,
+            };
         if is_marked { self.scalar() } else { None }
     }
 
@@ -331,7 +338,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.locate(match self.tag() {
-            Tag::Key if self.source.marks == Marks::ForAny && self.marked_key().is_some() => {
+            Tag::Key if self.source.marks >= Marks::ForAny && self.marked_key().is_some() => {
                 self.visit_marked_key(visitor)
             }
             Tag::Key | Tag::String => self.visit_string(visitor),

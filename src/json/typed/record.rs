@@ -4,7 +4,7 @@ use serde_core::{Deserialize, Serialize};
 
 use super::locate::{explain, path_of_end};
 use super::read::{Marks, Reader, Source};
-use super::record_rules::KEY_MARK;
+use super::record_rules::{INTEGER_MARK, KEY_MARK};
 use super::unwritable::{Unwritable, Written};
 use super::write::{RECORD, Writer};
 use crate::json::error::SchemaError;
@@ -26,21 +26,26 @@ pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>)
 /// # Errors
 /// If the record does not fit the type. The error has the path of the wrong value.
 pub(crate) fn read_record<'a, T: Deserialize<'a>>(record: Value<'a>) -> Result<T, SchemaError> {
-    if memchr::memmem::find(record.raw().as_bytes(), &[b'"', KEY_MARK, b':']).is_none() {
-        return record.parse_with_nans("record");
-    }
-    // Inside serde's buffer, some types write integer keys, and parse them from strings.
-    read_with_marks(record, Marks::ForAny)
-        .or_else(|error| read_with_marks(record, Marks::ForText).map_err(|_| error))
-        // `persist` accepts any JSON, which can have such a newline by chance.
-        .or_else(|error| record.parse_with_nans("record").map_err(|_| error))
+    let has = |mark| memchr::memmem::find(record.raw().as_bytes(), &[b'"', mark, b':']).is_some();
+    let without_marks = || record.parse_with_nans("record");
+    let has_key_mark = has(KEY_MARK);
+    let first = if has_key_mark { read_with_marks(record, Marks::ForAny) } else { without_marks() };
+
+    // Inside serde's buffer, a key can be needed as a number or as a string. The last attempt is for JSON from `persist`,
+    // which can have a mark by chance.
+    let again = |marks| read_with_marks(record, marks).ok();
+    first.or_else(|error| {
+        let value = has(INTEGER_MARK).then(|| again(Marks::WithIntegers)).flatten();
+        let with_strings = || has_key_mark.then(|| again(Marks::ForText).or_else(|| without_marks().ok()));
+        value.or_else(|| with_strings().flatten()).ok_or(error)
+    })
 }
 
 fn read_with_marks<'a, T: Deserialize<'a>>(record: Value<'a>, marks: Marks) -> Result<T, SchemaError> {
     let text = Text { line: record.raw(), escapes: record.escapes };
     let source = Source { marks, ..Source::new(text) };
     with_parser(|parser| {
-        let tree = parser.tree(text).expect("a value with a key is a checked array or object");
+        let tree = parser.tree(text).expect("only an array or object has a mark");
         T::deserialize(Reader::new(&source, &tree))
             .map_err(|error| explain(text.line, "record", None, *error.0))
     })

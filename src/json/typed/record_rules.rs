@@ -8,10 +8,11 @@
 //! | `Some` around a value that is written as `null` | refused |
 //! | two equal keys in an object | refused |
 //! | a key of a flattened map that is no string | refused |
-//! | any other key that is a number, `true` or `false` | has quotes, and a [mark](KEY_MARK) |
+//! | a key of an integer type | has quotes, and an [`INTEGER_MARK`] |
+//! | any other key that is a number, `true` or `false` | has quotes, and a [`KEY_MARK`] |
 //!
-//! The last kind cannot be refused. `Serialize` does not show whether its type will request a number from the reader, as `u64`
-//! does, or any value, as an `untagged` enum and serde's buffer do.
+//! The last two kinds cannot be refused. `Serialize` does not show whether a type will request a number from the reader, as
+//! `u64` does, or any value, as an `untagged` enum and serde's buffer do.
 
 use std::iter;
 
@@ -21,6 +22,9 @@ use crate::json::walk::next_member;
 
 /// Follows the closing quote of a key that is no string. It is white space for every other reader, and no message has it.
 pub(super) const KEY_MARK: u8 = b'\n';
+
+/// The same for a key of an integer type. serde's buffer gets it as a string first, because many types parse it from one.
+pub(super) const INTEGER_MARK: u8 = b'\t';
 
 #[cold]
 pub(super) fn not_finite(found: f64) -> Unwritable {
@@ -41,7 +45,7 @@ pub(super) fn repeated_key(key: &[u8]) -> Unwritable {
 /// Refuses an unclosed object with two equal keys. A key with a mark differs from the string with its text.
 pub(super) fn check_keys(object: &[u8]) -> Written {
     let members = iter::successors(next_member(object, 0), |(_, value)| next_member(object, value.end));
-    let mut keys: Vec<_> = members.map(|(key, _)| (object[key.end] == KEY_MARK, &object[key])).collect();
+    let mut keys: Vec<_> = members.map(|(key, _)| (object[key.end] != b':', &object[key])).collect();
     keys.sort_unstable();
     keys.windows(2).find(|pair| pair[0] == pair[1]).map_or(Ok(()), |pair| Err(repeated_key(pair[0].1)))
 }

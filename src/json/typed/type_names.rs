@@ -68,6 +68,13 @@ pub(super) fn is_integer<T>() -> bool {
     matches!(name, "&i64" | "&u64" | "&usize" | "&i32" | "&u32" | "i64" | "u64" | "usize" | "i32" | "u32")
 }
 
+/// Whether `K` is any integer type, or a reference to one.
+#[inline(always)]
+pub(super) fn is_integer_key<K: ?Sized>() -> bool {
+    let size = type_name::<K>().trim_start_matches('&').strip_prefix(['i', 'u']);
+    matches!(size, Some("8" | "16" | "32" | "64" | "128" | "size"))
+}
+
 /// Whether `K` is a usual key of a map, whose different values have different texts.
 ///
 /// If this misses a key, a record with such a map is written more slowly.

@@ -9,12 +9,14 @@ use serde_core::ser::{self, Serialize};
 
 use super::name::{RAW_VALUE, is_exact, is_json_text};
 use super::probe::{as_natural, as_short_string, take_accepted};
-use super::record_rules::{KEY_MARK, check_keys, flattened_key, not_finite, repeated_key, some_null};
+use super::record_rules::{
+    INTEGER_MARK, KEY_MARK, check_keys, flattened_key, not_finite, repeated_key, some_null,
+};
 use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
-use super::type_names::{is_flattened_key, is_integer, is_plain_key};
+use super::type_names::{is_flattened_key, is_integer, is_integer_key, is_plain_key};
 use super::unwritable::{Unwritable, WRONG_KEY, Written};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
@@ -445,7 +447,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         let end = self.out.len() - 1;
 
         if FORM == RECORD && is_scalar {
-            self.out.push(KEY_MARK);
+            self.out.push(if is_integer_key::<T>() { INTEGER_MARK } else { KEY_MARK });
         }
         if !is_value(FORM) {
             check_key::<FORM>(&self.out[start + 1..end], &mut self.has_type)?;

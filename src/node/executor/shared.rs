@@ -76,7 +76,9 @@ impl<H, C> Shared<H, C> {
         self.commands.borrow_mut().push_back(command);
     }
 
-    /// Whether a task, or a call with a possible effect, is queued for this request. A dropped future does not stop it.
+    /// Whether a task, or a call with a possible effect, is queued for this request.
+    ///
+    /// The call is sent even if its future was dropped.
     #[cold]
     pub(super) fn has_queued_effect(&self, origin: Origin) -> bool {
         self.commands.borrow().iter().any(|command| match command {

@@ -145,7 +145,11 @@ impl Overdue {
     fn select_at_limit(&mut self, now: Instant, mut is_pending: impl FnMut(&DueTimer) -> bool) {
         for &(_, place) in self.limits.iter().take_while(|&&(limit, _)| limit <= now) {
             let timer = &self.timers[&place];
-            let task = timer.task.filter(|_| is_pending(timer));
+            if !is_pending(timer) {
+                self.ready.insert(place);
+                continue;
+            }
+            let task = timer.task;
             let earlier =
                 task.into_iter().flat_map(|task| self.tasks.range((task, FIRST_PLACE)..(task, place)));
             for place in [place].into_iter().chain(earlier.rev().map(|&(_, place)| place)) {

@@ -97,7 +97,7 @@ fn the_lock_of_the_manual_is_found_saved_and_fixed_also_in_a_clone() {
     fs::rename(root.join("lock"), clone).unwrap();
     assert_has(
         &fs::read_to_string(clone.join("store/latest/plan.json")).unwrap(),
-        &["\"$token\"", "\"version\": 5"],
+        &["\"$token\"", "\"version\": 6"],
     );
     assert_has(&run_in(&clone.join("regressions"), "explore", 1), &["still fails"]);
     for (read, status) in [("granted.get(key)", 1), ("await kv.read(key)", 0)] {
