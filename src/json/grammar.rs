@@ -25,8 +25,9 @@ pub(crate) fn check<'t>(
     index: usize,
 ) -> Result<&'t [u32], Violation> {
     // Each entry has a token, and a comma, colon or bracket after it. Only unfinished entries lack the second token.
+    // After the last token, padding can look like a further value.
     let token_count = tokens.starts.len();
-    let room = tape.room(index, token_count.min(token_count / 2 + levels + 1));
+    let room = tape.room(index, token_count.min(token_count / 2 + levels + 1) + 1);
 
     let Tokens { bytes, length, starts } = tokens;
     let (rest, levels_left) = (starts.iter(), levels);

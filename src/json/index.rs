@@ -48,12 +48,12 @@ impl Index {
     /// Returns `None` if they are not UTF-8, do not begin with a bracket, have a broken string, or exceed [`TEXT_MAX`].
     #[inline(never)]
     pub(crate) fn fill<'a>(&'a mut self, padded: &'a mut [u8], length: usize) -> Option<Tokens<'a>> {
+        self.longest = self.longest.max(length);
         // simd-json's second stage stops at a bracket, but would decode any other value.
         if length > TEXT_MAX || !matches!(padded[..length].trim_ascii_start().first(), Some(b'{' | b'[')) {
             return None;
         }
 
-        self.longest = self.longest.max(length);
         let mut tape = self.tape.take().unwrap_or_else(Tape::null).reset();
         let stopped = simd_json::fill_tape_padded(padded, length, &mut self.buffers, &mut tape);
         self.tape = Some(tape.reset());

@@ -46,7 +46,7 @@ impl Parts {
         if text.escapes && find_invalid_escape(tokens.bytes.get(line.clone())?).is_some() {
             return None;
         }
-        let (end, rest) = Walk { text, tokens, tape, parts: self }.envelope()?;
+        let (end, rest) = Walk { text, line, tokens, tape, parts: self }.envelope()?;
         // A newline is white space, so the object can also end in a later line.
         (end == line.end || is_blank(tokens.bytes.get(end..line.end)?)).then_some(rest)
     }
@@ -86,9 +86,9 @@ fn expect<const COMPACT: usize, const SPACED: usize>(
     (begins_with(head, compact) || begins_with(head, spaced)).then_some(())
 }
 
-/// The first four tokens of a member of an object.
+/// The first four tokens of a field of an object.
 #[derive(Clone, Copy)]
-struct Member<'t> {
+struct Field<'t> {
     key: usize,
     colon: usize,
     value: usize,
@@ -100,7 +100,7 @@ struct Member<'t> {
     tail: &'t [u8; 2],
 }
 
-impl<'t> Member<'t> {
+impl<'t> Field<'t> {
     #[inline(always)]
     fn at(bytes: &'t [u8], starts: &[u32]) -> Option<Self> {
         let &[key, colon, value, next] = starts.first_chunk()?;
@@ -178,7 +178,7 @@ impl<'t> Member<'t> {
     }
 }
 
-/// Writes the first fields of a body into `room`, as long as they are [usual](Member::write_usual). Returns their number.
+/// Writes the first fields of a body into `room`, as long as they are [usual](Field::write_usual). Returns their number.
 #[inline(never)]
 fn usual_fields(
     bytes: &[u8],
@@ -189,20 +189,21 @@ fn usual_fields(
 ) -> usize {
     let mut count = 0;
     for (tokens, pair) in starts.as_chunks::<4>().0.iter().zip(room) {
-        let Some(member) = Member::at(bytes, tokens) else { break };
-        let Some(()) = member.write_usual(bytes, escapes, pair, parts) else { break };
+        let Some(field) = Field::at(bytes, tokens) else { break };
+        let Some(()) = field.write_usual(bytes, escapes, pair, parts) else { break };
         count += 1;
-        if member.tail[1] != b',' {
+        if field.tail[1] != b',' {
             break;
         }
     }
     count
 }
 
-/// The walk steps over the members that have their usual order and spelling. It passes each other member to a method that is
+/// The walk steps over the fields that have their usual order and spelling. It passes each other field to a method that is
 /// not inlined, and continues after it.
 struct Walk<'w, 't> {
     text: &'w Text<'w>,
+    line: &'w Range<usize>,
     tokens: &'w Tokens<'t>,
     tape: &'w mut Tape,
     parts: &'w mut Parts,
@@ -226,7 +227,7 @@ impl<'t> Walk<'_, 't> {
         loop {
             match step(bytes, rest)? {
                 (b'}', at, rest) => return Some((at + 1, rest)),
-                (b',', _, member) => rest = self.reborrow().any_in_envelope(member)?,
+                (b',', _, field) => rest = self.reborrow().any_in_envelope(field)?,
                 _ => return None,
             }
         }
@@ -286,25 +287,25 @@ impl<'t> Walk<'_, 't> {
     /// A copy for a method that is not inlined, so that the fields of the original stay in registers.
     #[inline(always)]
     const fn reborrow(&mut self) -> Walk<'_, 't> {
-        Walk { text: self.text, tokens: self.tokens, tape: self.tape, parts: self.parts }
+        Walk { text: self.text, line: self.line, tokens: self.tokens, tape: self.tape, parts: self.parts }
     }
 
-    /// Reads any member of the envelope, and returns the tokens after it.
+    /// Reads any field of the envelope, and returns the tokens after it.
     #[inline(never)]
     fn any_in_envelope(mut self, starts: Starts<'t>) -> Option<Starts<'t>> {
-        let member = Member::at(self.tokens.bytes, starts)?;
-        let key = self.key(member)?;
+        let field = Field::at(self.tokens.bytes, starts)?;
+        let key = self.key(field)?;
         let name = name_at(*self.text, key);
         if name == "body" {
             let Parts { src, dest, id, unknown, .. } = *self.parts;
             *self.parts = Parts { src, dest, id, unknown, ..Parts::default() };
-            if member.value_head[0] == b'{' {
-                return self.body(member.value, &starts[3..]);
+            if field.value_head[0] == b'{' {
+                return self.body(field.value, &starts[3..]);
             }
         }
 
         let index = self.parts.body.map_or(0, Entry::inner_len);
-        let rest = self.value(member, starts, MAX_DEPTH - 1, index)?;
+        let rest = self.value(field, starts, MAX_DEPTH - 1, index)?;
         let value = Some(self.tape.root(index));
         match &*name {
             "id" => self.parts.id = value,
@@ -316,12 +317,12 @@ impl<'t> Walk<'_, 't> {
         Some(rest)
     }
 
-    /// Writes any member of the body into the tape from `index` on, and returns the tokens after it.
+    /// Writes any field of the body into the tape from `index` on, and returns the tokens after it.
     #[inline(never)]
     fn any_in_body(mut self, starts: Starts<'t>, index: usize) -> Option<Starts<'t>> {
-        let member = Member::at(self.tokens.bytes, starts)?;
-        let key = self.key(member)?;
-        let rest = self.value(member, starts, MAX_DEPTH - 2, index + 1)?;
+        let field = Field::at(self.tokens.bytes, starts)?;
+        let key = self.key(field)?;
+        let rest = self.value(field, starts, MAX_DEPTH - 2, index + 1)?;
 
         let reserved = if self.text.escapes {
             Reserved::of(name_at(*self.text, key).as_bytes())
@@ -339,44 +340,45 @@ impl<'t> Walk<'_, 't> {
         Some(rest)
     }
 
-    /// Checks the key and the colon of a member.
+    /// Checks the key and the colon of a field.
     #[inline(always)]
-    fn key(&self, member: Member<'t>) -> Option<Entry> {
+    fn key(&self, field: Field<'t>) -> Option<Entry> {
         let bytes = self.tokens.bytes;
-        if member.key_head[0] != b'"' || bytes.get(member.colon) != Some(&b':') {
+        // The escapes of a later line are not checked, so its keys must not be decoded.
+        if field.colon >= self.line.end || field.key_head[0] != b'"' || bytes[field.colon] != b':' {
             return None;
         }
-        string(bytes, Tag::Key, member.key, member.colon).ok()
+        string(bytes, Tag::Key, field.key, field.colon).ok()
     }
 
-    /// Writes the value of a member into the tape from `index` on, and returns the tokens after it.
+    /// Writes the value of a field into the tape from `index` on, and returns the tokens after it.
     ///
     /// An array or object can have this number of `levels`.
     #[inline(always)]
     fn value(
         &mut self,
-        member: Member<'t>,
+        field: Field<'t>,
         starts: Starts<'t>,
         levels: usize,
         index: usize,
     ) -> Option<Starts<'t>> {
-        let (bytes, start, starts) = (self.tokens.bytes, member.value, &starts[2..]);
-        let (entry, token_count) = match member.value_head[0] {
-            b'"' => (string(bytes, Tag::String, start, member.next).ok()?, 1),
+        let (bytes, start, starts) = (self.tokens.bytes, field.value, &starts[2..]);
+        let (entry, token_count) = match field.value_head[0] {
+            b'"' => (string(bytes, Tag::String, start, field.next).ok()?, 1),
             b'[' | b'{' => match naturals_len(&bytes[start..]) {
                 Some((length, numbers)) => {
                     (Entry::new(Tag::Naturals, start..start + length), (2 * numbers + 1).max(2))
                 }
                 None => return check(Tokens { starts, ..*self.tokens }, levels, self.tape, index).ok(),
             },
-            _ => (scalar(bytes, member.value_head, start, member.next).ok()?, 1),
+            _ => (scalar(bytes, field.value_head, start, field.next).ok()?, 1),
         };
         self.tape.room(index, 1)[0] = entry;
         starts.get(token_count..)
     }
 }
 
-/// Returns the end of an object without members and the tokens after it, from the token after its bracket.
+/// Returns the end of an object without fields and the tokens after it, from the token after its bracket.
 #[cold]
 fn end_of_empty<'t>(bytes: &[u8], inside: Starts<'t>) -> Option<(usize, Starts<'t>)> {
     let (b'}', at, rest) = step(bytes, inside)? else { return None };

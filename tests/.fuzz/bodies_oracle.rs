@@ -219,9 +219,15 @@ impl<'de> Visitor<'de> for Keys {
     }
 }
 
-struct Typed<F> {
-    accepted: usize,
+pub struct Typed<F> {
+    pub accepted: usize,
     family: PhantomData<F>,
+}
+
+impl<F> Default for Typed<F> {
+    fn default() -> Self {
+        Self { accepted: 0, family: PhantomData }
+    }
 }
 
 impl<F: Family> TypedHandler for Typed<F> {
@@ -277,7 +283,7 @@ fn run<'a, H: Handler>(handler: H, reads: impl Iterator<Item = &'a [u8]>) -> ([S
 /// Like [`check`], for one type of body.
 pub fn compare<F: Family>(lines: &[u8]) -> usize {
     let (expected, _) = run(Parsing::<F>(PhantomData), lines.split_inclusive(|&byte| byte == b'\n'));
-    let (found, node) = run(Typed::<F> { accepted: 0, family: PhantomData }, [lines].into_iter());
+    let (found, node) = run(Typed::<F>::default(), [lines].into_iter());
     assert_eq!(found, expected, "{}: {}", std::any::type_name::<F>(), String::from_utf8_lossy(lines));
     node.handler().accepted
 }

@@ -11,9 +11,10 @@ use messenger::node::Node;
 use messenger::wire::lines::LineBuffer;
 use messenger::wire::out::{HIGH_WATER, OutBuffer};
 use messenger::{Config, Context, Handler, Instant, Request, RpcError, TypedHandler, at_init};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
-use crate::bodies_oracle::{Enum, INIT, check, compare};
+use crate::bodies_oracle::{Enum, INIT, Typed, check, compare};
 use crate::recorded::Counting;
 use crate::sample::sample;
 
@@ -142,11 +143,14 @@ fn a_type_can_panic_ignore_an_error_or_read_nothing() {
 
 #[test]
 fn chaos_applies_from_the_next_request_of_the_same_read() {
-    assert_eq!(accepted(&(line(r#"{"type":"read","chaos":1}"#) + &line(READ))), 2);
+    let lines = [INIT, &line(READ), &line(r#"{"type":"read","chaos":1}"#), &line(READ)].concat();
+    let mut node = Node::new(Typed::<Enum<'_>>::default(), Config::default());
+    let output = String::from_utf8(node.handle_bytes(Instant::START, lines.as_bytes()).to_vec()).unwrap();
+    assert_eq!((node.handler().accepted, output.matches(r#""type":"done""#).count()), (3, 1), "{output}");
 }
 
 #[test]
-fn numbers_of_each_length_are_read() {
+fn a_number_of_any_length_is_accepted_if_it_fits_its_type() {
     let digits = (1..=21).map(|length| "987654321098765432109"[..length].to_owned());
     let others = [
         "0",
@@ -164,11 +168,20 @@ fn numbers_of_each_length_are_read() {
     ];
     for number in digits.chain(others.map(String::from)) {
         for sign in ["", "-"] {
-            accepted(&line(&format!(r#"{{"type":"own","msg_id":{sign}{number}}}"#)));
-            for key in ["b", "c", "d", "e", "f", "msg_id", "other"] {
-                compare::<Enum<'_>>(
-                    line(&format!(r#"{{"type":"numbers","a":1,"{key}":{sign}{number}}}"#)).as_bytes(),
-                );
+            let text = format!("{sign}{number}");
+            let is_json = serde_json::from_str::<IgnoredAny>(&text).is_ok();
+            let integer = text.parse::<i128>().ok().filter(|_| is_json);
+            for (key, fits) in [
+                ("b", integer.is_some_and(|integer| i64::try_from(integer).is_ok())),
+                ("c", integer.is_some_and(|integer| u64::try_from(integer).is_ok())),
+                ("d", is_json),
+                ("e", is_json),
+                ("f", integer.is_some()),
+                ("msg_id", integer.is_some()),
+                ("other", is_json),
+            ] {
+                let line = line(&format!(r#"{{"type":"numbers","a":1,"{key}":{text}}}"#));
+                assert_eq!(compare::<Enum<'_>>(line.as_bytes()), usize::from(fits), "{line}");
             }
         }
     }
