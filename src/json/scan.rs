@@ -158,32 +158,6 @@ impl Iterator for Newlines<'_> {
     }
 }
 
-/// Returns the length of the first line, and whether it has a backslash. Returns `None` if there is no newline.
-#[inline(always)]
-pub(crate) fn find_line(text: &[u8]) -> Option<(usize, bool)> {
-    /// Most lines end within this many steps.
-    const NEAR: usize = 10;
-
-    let mut rest = text;
-    let mut backslashes = 0;
-    for _ in 0..NEAR {
-        let Some((bytes, after)) = rest.split_first_chunk::<WIDTH>() else { break };
-        let newlines = equal(bytes, &[b'\n'; WIDTH]);
-        let new_backslashes = equal(bytes, &[b'\\'; WIDTH]);
-        if newlines != 0 {
-            let before_newline = new_backslashes & (newlines - 1) & !newlines;
-            let length = text.len() - rest.len() + newlines.trailing_zeros() as usize;
-            return Some((length, backslashes | before_newline != 0));
-        }
-        backslashes |= new_backslashes;
-        rest = after;
-    }
-
-    let length = memchr(b'\n', rest)?;
-    let has_backslash = backslashes != 0 || memchr(b'\\', &rest[..length]).is_some();
-    Some((text.len() - rest.len() + length, has_backslash))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -217,16 +191,5 @@ mod tests {
         let text = format!("\n\n{:61}\n\n{:200}\n{:BLOCK$}", "", "", "");
         assert_eq!(Newlines::new(text.as_bytes(), 0).collect::<Vec<_>>(), [0, 1, 63, 64, 265]);
         assert_eq!(Newlines::new(text.as_bytes(), 65).next(), Some(265));
-    }
-
-    #[test]
-    fn only_backslashes_before_the_newline_belong_to_a_line() {
-        for length in 0..200 {
-            let plain = "x".repeat(length);
-            assert_eq!(find_line(plain.as_bytes()), None);
-            assert_eq!(find_line(format!("{plain}\n\\{plain}").as_bytes()), Some((length, false)));
-            assert_eq!(find_line(format!("\\{plain}\n{plain}").as_bytes()), Some((length + 1, true)));
-            assert_eq!(find_line(format!("{plain}\\\n{plain}").as_bytes()), Some((length + 1, true)));
-        }
     }
 }
