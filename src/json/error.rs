@@ -32,7 +32,7 @@ pub enum SyntaxError {
         /// Length in bytes.
         length: usize,
     },
-    /// Arrays and objects are nested beyond [`MAX_DEPTH`].
+    /// Arrays and objects are nested beyond 1,024 levels.
     TooDeep {
         /// Start of the first level that is too deep.
         at: usize,

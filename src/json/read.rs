@@ -44,7 +44,7 @@ impl OwnedValue {
     /// `["r",1,null]`.
     ///
     /// # Errors
-    /// If the text is not one JSON value, or is nested beyond [`MAX_DEPTH`](super::text::MAX_DEPTH).
+    /// If the text is not one JSON value, or is nested beyond 1,024 levels.
     pub fn parse(text: &str) -> Result<Self, SyntaxError> {
         Value::from_bytes(text.as_bytes()).map(Value::detach)
     }
