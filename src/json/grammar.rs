@@ -179,7 +179,7 @@ impl<'t> Checker<'t, '_> {
     fn string(&mut self, tag: Tag) -> Result<(), Violation> {
         let start = self.at;
         self.advance();
-        self.push(string(self.bytes, tag, start, self.at)?);
+        self.push(string(self.bytes, tag, start, self.at).map_err(Violation::Scalar)?);
         Ok(())
     }
 
@@ -191,7 +191,7 @@ impl<'t> Checker<'t, '_> {
         self.push(if is_natural(head, self.at - start) {
             Entry::new(Tag::Natural, start..self.at)
         } else {
-            scalar(self.bytes, head, start, self.at)?
+            scalar(self.bytes, head, start, self.at).map_err(Violation::Scalar)?
         });
         Ok(())
     }
@@ -226,11 +226,6 @@ fn short_scalars(bytes: &[u8], mut start: usize, rest: &[u32], room: &mut [Entry
 #[cold]
 const fn at_end(length: usize) -> (usize, u8) {
     (length, 0)
-}
-
-/// Whether a byte is white space in JSON. `u8::is_ascii_whitespace` also accepts a form feed.
-pub(crate) const fn is_white_space(byte: u8) -> bool {
-    matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 
 /// An error in the grammar, with its offset in the line.

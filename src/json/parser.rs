@@ -4,11 +4,12 @@ use std::cell::Cell;
 use std::fmt;
 
 use super::error::SyntaxError;
-use super::grammar::{Violation, check, is_white_space, not_indexed};
+use super::grammar::{Violation, check, not_indexed};
 use super::index::{Index, PADDING, Tokens};
 use super::scalar::find_invalid_escape;
 use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::{MAX_DEPTH, Text};
+use super::token::is_white_space;
 use super::value::Value;
 
 /// Maximum bytes of a short text. Only a longer text reuses the memory of an earlier long text.

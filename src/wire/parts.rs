@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::json::grammar::{check, is_white_space};
+use crate::json::grammar::check;
 use crate::json::index::Tokens;
 use crate::json::lanes::{WIDTH, equal};
 use crate::json::members::Reserved;
@@ -14,7 +14,7 @@ use crate::json::scalar::{find_invalid_escape, short_scalar};
 use crate::json::scan::block;
 use crate::json::tape::{Entry, Tag, Tape, narrow};
 use crate::json::text::{MAX_DEPTH, Text};
-use crate::json::token::{Head, is_natural, scalar, string};
+use crate::json::token::{Head, is_natural, is_white_space, scalar, string};
 use crate::json::unescape::name_at;
 
 /// The last value of each key of the schema. The entries inside the body are at the start of the tape.

@@ -488,16 +488,14 @@ fn a_new_timer_ends_the_rounds_of_its_own_turn() {
 #[test]
 fn a_due_timer_ends_the_rounds_however_many_messages_follow() {
     for kind in ["after", "sleep", "beat"] {
-        for messages in [0, 10, 800] {
-            for steps in [1_000_000, 50] {
-                let end =
-                    end_of_wait(kind, &[vec![("work", steps, 1)], vec![("slow", 0, 0); messages]].concat());
-                // The timer's turn has 17 rounds, for up to three tasks.
-                assert!(
-                    (200..=200 + 17 * 3).contains(&end),
-                    "{kind}, {steps} steps, {messages} messages: {end} ms"
-                );
-            }
+        for steps in [1_000_000, 50] {
+            let end = |messages| {
+                end_of_wait(kind, &[vec![("work", steps, 1)], vec![("slow", 0, 0); messages]].concat())
+            };
+            // Eight rounds for each of 400 further messages would take 3,200 ms.
+            let ends = [0, 10, 400, 800].map(end);
+            assert!(ends.iter().all(|end| (200..400).contains(end)), "{kind}, {steps} steps: {ends:?} ms");
+            assert_eq!(ends[2], ends[3], "{kind}, {steps} steps");
         }
     }
 }
