@@ -111,7 +111,7 @@ def logs_refusals(body):
             return None
         old = registers.get(body["key"])
         if old is None or old != body.get("from", old):
-            log_exception(ValueError("refused"))
+            log_exception((KeyError if "key-error" in sys.argv else ValueError)("refused"))
             return {"type": "error", "code": 11 if "catches-all" in sys.argv else 20 if old is None else 22}
         if body["type"] == "cas":
             registers[body["key"]] = body["to"]

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::time::{Duration, Instant};
 use crate::workbench::history::Names;
 use crate::workbench::text::log_line::without_date;
-use crate::workbench::text::stack_trace::{is_frame, names_error};
+use crate::workbench::text::stack_trace::{is_frame, names_error, without_margin};
 use crate::workbench::verdict::exceptions;
 use crate::workbench::world::World;
 
@@ -50,6 +50,7 @@ impl ExceptionWatch {
         }
         for (_, _, line) in world.journal().events.stderr_lines().skip(self.seen) {
             self.seen += 1;
+            let line = without_margin(line);
             self.has_suspect |=
                 names_error(without_date(line)) || is_frame(line) || line.starts_with("Traceback");
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::workbench::text::format::counted;
-use crate::workbench::text::stack_trace::{is_frame, is_plain, names_error};
+use crate::workbench::text::stack_trace::{is_frame, is_plain, names_error, without_margin};
 
 /// Number of last lines that are kept.
 const LAST_LINES: usize = 10;
@@ -50,7 +50,7 @@ impl LastLines {
         let index = self.count;
         let follows_error = self.errors.last().is_some_and(|excerpt| excerpt.includes(index));
         let begins_trace = is_frame(&line) && self.last.back().is_some_and(|previous| is_plain(previous));
-        let error = if names_error(&line) {
+        let error = if names_error(without_margin(&line)) {
             Some(index)
         } else {
             (begins_trace && !follows_error).then(|| index - 1)

@@ -71,7 +71,7 @@ impl StderrLog {
     }
 }
 
-/// A line without its newline, at most [`LINE_MAX`] bytes long.
+/// A line without its newline and its colours, at most [`LINE_MAX`] bytes long.
 pub(crate) struct Line {
     pub(super) text: String,
     pub(super) is_cut: bool,
@@ -101,6 +101,9 @@ impl PartialLine {
         let Self { beginning, length } = self;
         let is_cut = *length > beginning.len() as u64;
         let mut text = String::from_utf8_lossy(beginning).into_owned();
+        if text.contains('\x1b') {
+            text = anstream::adapter::strip_str(&text).to_string();
+        }
         if is_cut {
             text = format!("{text}… (cut: the line has {length} bytes)");
         }

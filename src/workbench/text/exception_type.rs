@@ -1,6 +1,6 @@
 //! The type of an exception on a node's stderr, and what that type says about its cause.
 
-use super::stack_trace::Excerpt;
+use super::stack_trace::{Excerpt, without_cause};
 
 /// The types that a wrong program causes, and not a failed call. The names have no package.
 const PROGRAMMING_ERRORS: [&str; 40] = [
@@ -50,6 +50,26 @@ const PROGRAMMING_ERRORS: [&str; 40] = [
     "UnsupportedOperationException",
 ];
 
+/// Those of these types that a correct node catches if a key is missing or has another value.
+const ABOUT_KEYS: [&str; 4] = ["AssertionError", "IndexError", "KeyError", "KeyNotFoundException"];
+
+/// Parts of the names of the types for a timeout, a broken connection or a cancelled task.
+const INTERRUPTIONS: [&str; 10] = [
+    "Timeout",
+    ".timeout",
+    "Connect",
+    "Socket",
+    "BrokenPipe",
+    "ECONN",
+    "EPIPE",
+    "ETIMEDOUT",
+    "Cancel",
+    "Interrupt",
+];
+
+/// In Node.js, `fetch` reports each error of the network with one of these lines. Each counts as a type.
+const FETCH_ERRORS: [&str; 2] = ["TypeError: fetch failed", "TypeError: terminated"];
+
 /// The starts of panics and fatal errors, which have no type.
 const FATAL: [&str; 8] = [
     "panic: ",
@@ -73,6 +93,11 @@ impl<'a> ExceptionType<'a> {
             return Self(None);
         }
         let line = without_heading(line);
+        if let Some(name) =
+            FETCH_ERRORS.into_iter().find(|name| line.ends_with(name)).or_else(|| code_of_node_js(line))
+        {
+            return Self(Some(name));
+        }
         let is_class = |name: &&str| name.ends_with("Error") || name.ends_with("Exception");
         let first = first_word(line);
         // A logger can write its own words before the type, as in `Error in add: TypeError: no`.
@@ -97,21 +122,42 @@ impl<'a> ExceptionType<'a> {
         if excerpt.ends_traceback() { Self(Some(first_word(excerpt.line))) } else { Self::of(excerpt.line) }
     }
 
-    /// Whether a fault causes this type by itself, as it does `TimeoutError` and `ConnectException`.
-    pub(crate) fn is_of_network(self) -> bool {
-        self.0.is_some_and(|name| ["Timeout", ".timeout", "Connect"].iter().any(|word| name.contains(word)))
+    /// Whether this type ends a wait without any mistake, as `TimeoutError`, `ConnectException` and `CancelledError` do.
+    pub(crate) fn is_interruption(self) -> bool {
+        self.is_in(&FETCH_ERRORS)
+            || self.0.is_some_and(|name| INTERRUPTIONS.iter().any(|word| name.contains(word)))
     }
 
     pub(crate) fn is_programming_error(self) -> bool {
-        self.0.is_none_or(|name| PROGRAMMING_ERRORS.contains(&name.rsplit('.').next().unwrap_or_default()))
+        self.0.is_none() || self.is_in(&PROGRAMMING_ERRORS)
     }
+
+    pub(crate) fn is_about_key(self) -> bool {
+        self.is_in(&ABOUT_KEYS)
+    }
+
+    /// Whether an exception that this one wraps says more about the error.
+    pub(crate) fn defers_to_cause(self) -> bool {
+        !self.is_programming_error() && !self.is_in(&FETCH_ERRORS)
+    }
+
+    fn is_in(self, names: &[&str]) -> bool {
+        self.0.and_then(|name| name.rsplit('.').next()).is_some_and(|name| names.contains(&name))
+    }
+}
+
+/// Returns the name in `DOMException [TimeoutError]: …`. These two classes stand for many types.
+fn code_of_node_js(line: &str) -> Option<&str> {
+    let rest = ["DOMException [", "AggregateError ["].iter().find_map(|start| line.strip_prefix(start))?;
+    Some(rest.split_once(']')?.0)
 }
 
 /// Removes what a runtime prints before the type.
 fn without_heading(line: &str) -> &str {
+    let line = without_cause(line);
     let jvm = line.strip_prefix("Exception in thread \"").and_then(|rest| Some(rest.split_once("\" ")?.1));
     let ruby = first_word(line).ends_with(":in").then(|| Some(line.rsplit_once(" (")?.1)).flatten();
-    let others = ["Caused by: ", "Unhandled exception. ", "** (", "Execution error ("];
+    let others = ["Unhandled exception. ", "** (", "Execution error ("];
     jvm.or(ruby).or_else(|| others.iter().find_map(|start| line.strip_prefix(start))).unwrap_or(line)
 }
 
@@ -159,9 +205,9 @@ mod tests {
             "thread 'main' panicked at a.rs:1:2: Timeout",
         ] {
             let kind = ExceptionType::of(line);
-            assert!(kind.is_programming_error() && !kind.is_of_network(), "{line}");
+            assert!(kind.is_programming_error() && !kind.is_interruption(), "{line}");
         }
         let kind = ExceptionType::of("ValueError: Timeout");
-        assert!(!kind.is_programming_error() && !kind.is_of_network());
+        assert!(!kind.is_programming_error() && !kind.is_interruption());
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the reports of Go's race detector and of `ThreadSanitizer` from the lines of a node's stderr.
 
-use super::stack_trace::is_of_library;
+use super::stack_trace::{is_of_library, is_standard_go};
 
 const LAST_LINE: &str = "==================";
 
@@ -9,24 +9,6 @@ const LINES_MAX: usize = 1_000;
 
 /// Parts of the paths of the standard libraries of C, C++ and Rust, and of the sanitizer.
 const LIBRARIES: [&str; 5] = ["/usr/include/", "libsanitizer/", "compiler-rt/", "/rustc/", "/rustlib/"];
-
-/// The standard packages of Go that access the data of their callers. Their folder varies.
-const GO_PACKAGES: [&str; 14] = [
-    "bufio",
-    "bytes",
-    "container",
-    "encoding",
-    "fmt",
-    "internal",
-    "maps",
-    "math",
-    "reflect",
-    "runtime",
-    "slices",
-    "sort",
-    "strings",
-    "sync",
-];
 
 /// The report that a node is writing, if there is one.
 #[derive(Default)]
@@ -147,10 +129,6 @@ impl Access {
             None => format!("{} in a library or without line numbers", self.kind),
         }
     }
-}
-
-fn is_standard_go(function: &str) -> bool {
-    function.split_once(['.', '/']).is_some_and(|(package, _)| GO_PACKAGES.contains(&package))
 }
 
 #[cfg(test)]

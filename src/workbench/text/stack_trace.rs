@@ -14,6 +14,32 @@ const CALLERS_MAX: usize = 2;
 /// Maximum further lines of the text of an error.
 const TEXT_LINES_MAX: usize = 8;
 
+/// The starts of the line of an exception that another one wraps, on the JVM and in Node.js.
+const CAUSES: [&str; 2] = ["Caused by: ", "[cause]: "];
+
+/// The first elements of the paths of Go's standard packages. The folder of their files varies.
+const GO_PACKAGES: &str = "archive bufio bytes cmp compress container context crypto database embed encoding errors \
+    expvar flag fmt hash html index internal io iter log maps math mime net os path reflect regexp runtime slices sort \
+    strconv strings sync syscall text time unicode unique vendor weak";
+
+/// Removes the indentation of a nested exception: the `|` in a group of Python, or the spaces before a cause of Node.js.
+pub(crate) fn without_margin(line: &str) -> &str {
+    let Some(text) = line.strip_prefix("  ").map(str::trim_start) else { return line };
+    let is_cause = text.strip_prefix("[cause]: ").is_some_and(|cause| {
+        names_error(cause) || (cause.starts_with(char::is_uppercase) && cause.contains(": "))
+    });
+    text.strip_prefix("| ").unwrap_or(if is_cause { text } else { line })
+}
+
+/// Removes the words before an exception that another one wraps.
+pub(crate) fn without_cause(line: &str) -> &str {
+    CAUSES.iter().find_map(|start| line.strip_prefix(start)).unwrap_or(line)
+}
+
+fn is_cause(line: &str) -> bool {
+    CAUSES.iter().any(|start| line.starts_with(start))
+}
+
 /// Whether a line is neither empty nor indented.
 pub(crate) fn is_plain(line: &str) -> bool {
     line.starts_with(|c: char| !c.is_whitespace())
@@ -26,13 +52,12 @@ pub(crate) fn is_frame(line: &str) -> bool {
 
 /// Whether a line has the form in which a runtime reports an uncaught error.
 pub(crate) fn names_error(line: &str) -> bool {
-    const PREFIXES: [&str; 12] = [
+    const PREFIXES: [&str; 11] = [
         "panic: ",
         "fatal error: ",
         "SIGSEGV: ",
         "SIGABRT: ",
         "Exception in thread ",
-        "Caused by: ",
         "Fatal Python error: ",
         "FATAL ERROR: ",
         "Unhandled exception",
@@ -51,7 +76,11 @@ pub(crate) fn names_error(line: &str) -> bool {
     // Ruby: node.rb:7:in `add': undefined method `+' for nil (NoMethodError)
     let is_ruby =
         line.split_once(' ').is_some_and(|(place, rest)| place.ends_with(":in") && rest.contains("': "));
-    is_exception || is_rust || is_ruby || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
+    is_exception
+        || is_rust
+        || is_ruby
+        || is_cause(line)
+        || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
 /// Returns the name with which a stack trace begins, such as `NotLeader` in `NotLeader: n1`.
@@ -97,15 +126,10 @@ impl<'a> Excerpt<'a> {
         above_frames.is_some_and(|line| line.starts_with("Traceback (most recent call last)"))
     }
 
-    /// Whether the JVM has wrapped another exception in this one. That one follows the frames.
+    /// Whether the JVM or Node.js has wrapped another exception in this one. That one follows the frames.
     pub(crate) fn is_wrapper(self) -> bool {
         let has_frames = self.after.first().is_some_and(|line| is_frame(line));
-        has_frames
-            && self
-                .after
-                .iter()
-                .find(|line| is_plain(line))
-                .is_some_and(|line| line.starts_with("Caused by: "))
+        has_frames && self.after.iter().find(|line| is_plain(line)).is_some_and(|line| is_cause(line))
     }
 
     /// Whether Python has raised another exception while it handled this one.
@@ -128,9 +152,18 @@ impl<'a> Excerpt<'a> {
         let go = if is_of_go { first_goroutine(self.after) } else { &[] };
         let go = go.windows(2).filter_map(|lines| go_frame(lines[0], lines[1]));
 
-        let frames =
-            self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(self.frames_below());
-        let frames: Vec<_> = frames.filter(|frame| !is_of_library(frame.path)).collect();
+        let below: Vec<_> = if self.line.contains(" panicked at ") {
+            rust_frames(self.after)
+        } else {
+            self.frames_below().collect()
+        };
+
+        let frames = self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(below);
+        let mut frames: Vec<_> = frames.filter(|frame| !is_of_library(frame.path)).collect();
+        // A backtrace of Rust repeats the place of the panic.
+        if self.own_frame().is_some() {
+            frames.dedup_by_key(|frame| frame.to_string());
+        }
         let Some((innermost, callers)) = frames_of_user(&frames).split_first() else {
             return self.heading_of_node_js().map(|frame| frame.to_string());
         };
@@ -219,6 +252,13 @@ fn first_goroutine<'a>(trace: &'a [&'a str]) -> &'a [&'a str] {
     &lines[lines.iter().position(|line| line.starts_with("panic(")).unwrap_or(0)..]
 }
 
+/// Returns the frames of the backtrace below a panic of Rust. Each has a line with its function, and can have one with its place.
+fn rust_frames<'a>(after: &'a [&'a str]) -> Vec<Frame<'a>> {
+    let mut text = after.iter().take(TEXT_LINES_MAX).take_while(|line| !line.starts_with("thread '"));
+    let start = text.position(|&line| line == "stack backtrace:").map_or(after.len(), |index| index + 1);
+    after[start..].iter().take_while(|line| !is_plain(line)).filter_map(|line| frame(line)).collect()
+}
+
 /// Parses `  File "/home/ann/node.py", line 12, in on_read`, and the line of code below it.
 fn python_frame<'a>(line: &'a str, next: Option<&'a str>) -> Option<Frame<'a>> {
     let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
@@ -227,16 +267,30 @@ fn python_frame<'a>(line: &'a str, next: Option<&'a str>) -> Option<Frame<'a>> {
     Some(Frame { function, source, ..Frame::new(path, number.trim_end())? })
 }
 
-/// Parses `main.read(0x1)` and `\t/home/ann/main.go:12 +0x1d`.
+/// Parses `main.read(0x1)` and `\t/home/ann/main.go:12 +0x1d`, unless the function is of the standard library.
 fn go_frame<'a>(call: &'a str, line: &'a str) -> Option<Frame<'a>> {
     let (path, number) = line.strip_prefix('\t')?.split(" +0x").next()?.rsplit_once(':')?;
     let function = call.rsplit_once('(').map_or(call, |(function, _)| function);
-    Some(Frame { function, ..Frame::new(path, number)? })
+    let frame = Frame { function, ..Frame::new(path, number)? };
+    (!is_standard_go(function.trim_start_matches("created by "))).then_some(frame)
+}
+
+pub(super) fn is_standard_go(function: &str) -> bool {
+    let is_standard = |package| GO_PACKAGES.split(' ').any(|name| name == package);
+    function == "panic" || function.split_once(['.', '/']).is_some_and(|(package, _)| is_standard(package))
 }
 
 /// Parses `at read (/home/ann/node.js:12:3)`, `at /home/ann/node.js:12:3` or `at Node.read(Node.java:12)`.
+///
+/// Ruby has `from /home/ann/node.rb:12:in 'read'`.
 fn frame(line: &str) -> Option<Frame<'_>> {
-    let frame = line.trim().strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
+    // Node.js opens the fields of an error in the line of its last frame.
+    let line = line.trim().trim_end_matches(" {");
+    if let Some(ruby) = line.strip_prefix("from ") {
+        let (path, number) = ruby.split_once(":in ")?.0.rsplit_once(':')?;
+        return Frame::new(path, number);
+    }
+    let frame = line.strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
     let (function, place) =
         frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).unwrap_or(("", frame));
     let (rest, last) = place.rsplit_once(':')?;
@@ -246,17 +300,22 @@ fn frame(line: &str) -> Option<Frame<'_>> {
 }
 
 pub(super) fn is_of_library(path: &str) -> bool {
-    const FOLDERS: [&str; 8] = [
+    const FOLDERS: [&str; 11] = [
         "/lib/python",
         "/site-packages/",
         "/node_modules/",
-        "/src/runtime/",
-        "/usr/lib/go",
-        "/usr/local/go/",
-        "/usr/share/go",
+        "/lib/ruby/",
+        "/gems/",
+        "/usr/share/gocode/",
         "/pkg/mod/",
+        "/rustc/",
+        "/rustlib/",
+        "/.cargo/registry/",
+        "/.cargo/git/",
     ];
-    ["node:", "<", "runtime/"].iter().any(|start| path.starts_with(start))
+    ["node:", "<", "library/std/", "library/core/", "library/alloc/"]
+        .iter()
+        .any(|start| path.starts_with(start))
         || FOLDERS.iter().any(|folder| path.contains(folder))
 }
 
@@ -299,6 +358,21 @@ mod tests {
             ("java.lang.Error: no\n\tat java.base/A.b(A.java:1)\n\tat Node.read(Node.java:8)", "Node.java:8"),
             ("/a/node.rb:7:in `add': undefined method `+' for nil (NoMethodError)", "node.rb:7"),
             ("thread 'main' panicked at src/log.rs:99:5:", "log.rs:99"),
+            (
+                "thread 'main' panicked at src/log.rs:99:5:\nno\nstack backtrace:\n   0: core::panicking::panic_fmt\n      \
+                 at /rustc/1/library/core/src/panicking.rs:7:1\n   1: a::read\n      at ./src/log.rs:99:5\n   2: a::main\n      \
+                 at ./src/main.rs:3:1\nnote: Some details are omitted",
+                "log.rs:99, called from main.rs:3",
+            ),
+            (
+                "fatal error: no\n\ngoroutine 1 [running]:\nsync.(*Mutex).Unlock(...)\n\t/opt/x/src/sync/mutex.go:5\n\
+                 a/sync.Run()\n\ta/sync/run.go:7 +0x1\ncreated by net/http.(*Server).Serve\n\tnet/http/server.go:9 +0x1",
+                "run.go:7",
+            ),
+            (
+                "/usr/lib/ruby/3.1.0/set.rb:7:in `add': no (ArgumentError)\n\tfrom node.rb:4:in `run'",
+                "node.rb:4",
+            ),
             ("Error: mismatch\nExpected: 1\nActual: 2\n    at f (/a/node.js:4:1)", "node.js:4"),
         ] {
             assert_eq!(place_in(stderr).as_deref(), Some(expected), "{stderr}");

@@ -92,14 +92,6 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     listed.iter().map(line).chain(notes).collect()
 }
 
-/// Returns the errors that correct nodes and services send too, with their codes.
-pub(super) fn refusals(journal: &Journal) -> Vec<(&Entry, Option<ErrorCode>)> {
-    let groups = group(journal.entries()).into_iter().filter(|group| is_routine(group.error.code));
-    groups
-        .flat_map(|Group { messages, error, .. }| messages.into_iter().map(move |entry| (entry, error.code)))
-        .collect()
-}
-
 fn group(entries: &[Entry]) -> Vec<Group<'_>> {
     let error_type = Finder::new("\"error\"");
     let mut groups = BTreeMap::new();

@@ -16,7 +16,7 @@ use crate::workbench::text::exception_type::ExceptionType;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::log_line::{error_code, has_error_level, without_date};
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::text::stack_trace::Excerpt;
+use crate::workbench::text::stack_trace::{Excerpt, without_cause, without_margin};
 use crate::workbench::world::World;
 
 /// Maximum number of errors that are described.
@@ -126,7 +126,7 @@ pub(super) fn stderr_by_node(world: &World) -> BTreeMap<usize, Stderr<'_>> {
     for (at, node, text) in world.journal().events.stderr_lines() {
         let stderr = lines.entry(node).or_default();
         stderr.times.push(at);
-        stderr.lines.push(text);
+        stderr.lines.push(without_margin(text));
     }
     lines
 }
@@ -179,10 +179,11 @@ impl Stderr<'_> {
         let exception = is_exception.then(|| ExceptionType::of_excerpt(excerpt));
         // A trace of the JVM can be longer than the excerpt.
         let with_whole_trace = Excerpt { after: &self.lines[line + 1..], ..excerpt };
-        if exception.is_some_and(|kind| !kind.is_programming_error()) && with_whole_trace.is_wrapper() {
+        if exception.is_some_and(ExceptionType::defers_to_cause) && with_whole_trace.is_wrapper() {
             return None;
         }
         let place = is_exception.then(|| excerpt.place()).flatten();
+        let excerpt = Excerpt { line: without_cause(excerpt.line), ..excerpt };
         let class = classify(excerpt.line, exception, place.is_some())?;
         let origin = exception.and_then(|kind| origin(excerpt.line, kind, place.is_some()));
 
@@ -207,9 +208,10 @@ enum Class {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Program,
+    /// The program, or a key that is missing or has another value.
+    ProgramOrKey,
+    /// The program, a failed call or a refusal.
     ProgramOrCall,
-    /// Like `ProgramOrCall`, but without a trace. A node can also log its own refusal in this form.
-    PlainLine,
 }
 
 pub(super) struct Error {
@@ -226,6 +228,13 @@ pub(super) struct Error {
     place: Option<String>,
 }
 
+impl Error {
+    /// What errors have in common that differ only in their values.
+    pub(super) fn identity(&self) -> impl Ord + use<> {
+        (self.class, pattern(&self.text), self.place.clone())
+    }
+}
+
 /// Returns the class of a line that reports an error.
 fn classify(line: &str, exception: Option<ExceptionType<'_>>, has_trace: bool) -> Option<Class> {
     let is_own = LOG_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
@@ -236,7 +245,7 @@ fn classify(line: &str, exception: Option<ExceptionType<'_>>, has_trace: bool) -
     let name = line.split([':', ' ']).next().unwrap_or_default();
     let kind = exception.unwrap_or_else(|| ExceptionType::of(name));
     Some(match error_code(line) {
-        _ if kind.is_of_network() => Class::Other,
+        _ if kind.is_interruption() => Class::Other,
         _ if has_trace => Class::Bug,
         Some(code) if is_routine(Some(code)) && !is_own => Class::Routine,
         Some(code) if is_routine(Some(code)) => Class::Other,
@@ -250,16 +259,15 @@ fn classify(line: &str, exception: Option<ExceptionType<'_>>, has_trace: bool) -
 /// Returns `None` if a fault causes the type of an exception by itself, or if the line can be a plain sentence.
 fn origin(line: &str, kind: ExceptionType<'_>, has_trace: bool) -> Option<Origin> {
     let is_sentence = ["Error:", "Error ", "Exception "].iter().any(|start| line.starts_with(start));
-    if kind.is_of_network() || (is_sentence && !has_trace && !kind.is_programming_error()) {
+    if kind.is_interruption() || (is_sentence && !has_trace && !kind.is_programming_error()) {
         return None;
     }
-    let other = if has_trace { Origin::ProgramOrCall } else { Origin::PlainLine };
-    Some(if kind.is_programming_error() { Origin::Program } else { other })
+    let mistake = if kind.is_about_key() { Origin::ProgramOrKey } else { Origin::Program };
+    Some(if kind.is_programming_error() { mistake } else { Origin::ProgramOrCall })
 }
 
 /// Returns the text of an error. Rust prints that of a panic below its place.
 fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
-    let line = line.strip_prefix("Caused by: ").unwrap_or(line);
     match after.first() {
         Some(next) if line.contains(" panicked at ") && line.ends_with(':') => format!("{line} {next}"),
         _ => LOG_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix)).unwrap_or(line).to_owned(),
@@ -297,7 +305,7 @@ pub(super) fn group(errors: impl IntoIterator<Item = Error>) -> Vec<Group> {
     // Each class has its own limit, so that a flood of warnings hides no exception.
     let mut counts = BTreeMap::new();
     for error in errors {
-        let key = (error.class, pattern(&error.text), error.place.clone());
+        let key = error.identity();
         let count = counts.entry(error.class).or_insert(0);
         if let Some(group) = groups.get_mut(&key) {
             group.add(error);
@@ -346,7 +354,7 @@ mod tests {
     use super::*;
 
     fn errors(stderr: &str) -> Vec<Error> {
-        let lines: Vec<_> = stderr.lines().collect();
+        let lines: Vec<_> = stderr.lines().map(without_margin).collect();
         Stderr { times: vec![Instant::START; lines.len()], lines }.errors(0).collect()
     }
 
@@ -374,10 +382,12 @@ mod tests {
             )
         };
         for (stderr, origin) in [
-            ("ValueError: error 20", Some(Origin::PlainLine)),
-            ("ValueError: timed out", Some(Origin::PlainLine)),
+            ("ValueError: error 20", Some(Origin::ProgramOrCall)),
+            ("ValueError: timed out", Some(Origin::ProgramOrCall)),
             ("Error: timed out\n    at f (/a.js:1:2)", Some(Origin::ProgramOrCall)),
             ("NameError: timeout", Some(Origin::Program)),
+            ("KeyError: 1", Some(Origin::ProgramOrKey)),
+            ("java.lang.InterruptedException: sleep interrupted\n\tat A.b(A.java:1)", None),
             ("Error: error 13", None),
             ("Exception while calling n1", None),
             ("TimeoutError: no", None),
@@ -460,6 +470,50 @@ mod tests {
         ] {
             let found: Vec<_> = errors(&stderr).into_iter().map(|error| (error.class, error.text)).collect();
             assert_eq!(found, [(Class::Bug, expected.to_owned())]);
+        }
+    }
+
+    #[test]
+    fn an_exception_in_a_group_or_a_cause_counts_with_its_line() {
+        let group = [
+            "  + Exception Group Traceback (most recent call last):",
+            "  |   File \"a.py\", line 1, in f",
+            "  | ExceptionGroup: unhandled errors in a TaskGroup (2 sub-exceptions)",
+            "  +-+---------------- 1 ----------------",
+            "    | Traceback (most recent call last):",
+            "    |   File \"a.py\", line 2, in g",
+            "    | Stale: 1",
+            "    +---------------- 2 ----------------",
+            "    | TimeoutError",
+            "    +------------------------------------",
+        ];
+        let caused = |outer, cause| {
+            format!("{outer}\n    at f (/a.js:1:2) {{\n  [cause]: {cause}:3:4) {{\n    errno: 1\n  }}\n}}")
+        };
+        for (stderr, expected) in [
+            (group.join("\n"), vec![("Stale: 1", Some("a.py:2"), true), ("TimeoutError", None, false)]),
+            (
+                caused("Error: no", "TypeError: no\n      at g (/a.js"),
+                vec![("TypeError: no", Some("a.js:3"), true)],
+            ),
+            (
+                caused("TypeError: fetch failed", "Error: read ECONNRESET\n      at g (node:net"),
+                vec![
+                    ("TypeError: fetch failed", Some("a.js:1"), false),
+                    ("Error: read ECONNRESET", None, false),
+                ],
+            ),
+            (
+                caused("Error: no", "AggregateError [ECONNREFUSED]: \n      at g (node:net"),
+                vec![("AggregateError [ECONNREFUSED]:", None, false)],
+            ),
+        ] {
+            let errors = errors(&stderr);
+            let found: Vec<_> = errors
+                .iter()
+                .map(|error| (&*error.text, error.place.as_deref(), error.origin.is_some()))
+                .collect();
+            assert_eq!(found, expected);
         }
     }
 

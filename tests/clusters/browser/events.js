@@ -1,7 +1,7 @@
 // Checks the list of events for the node of `the_list_of_events_and_the_timeline_follow_each_other`.
 const checkEvents = async () => {
   // The page opens at the wrong operation, with what its node logged.
-  const logged = "\tticket <b>20</b> <\/script>]]\> & \\u{1b}[0m";
+  const logged = "\tticket <b>20</b> <\/script>]]\> & \\u{7}";
   has(selectedRow(), "wrong op 19 at n0: generate → 9007199254740993");
   has(callouts(), "wrong, n0: generate");
   has(detail(), "stderr of n0 during the operation" + logged);

@@ -150,7 +150,7 @@ fn a_kill_ends_an_unfinished_line() {
     let expected = "\
 0.000000 n0 stderr  got 0
 1.000000    fault   kill n0
-1.000000 n0 stderr  \tno \\u{1b}[31mnewline
+1.000000 n0 stderr  \tno newline
 1.500000    fault   end of kill n0
 1.500000 n0 stderr  got 2
 ";

@@ -78,7 +78,7 @@ fn a_kill_clears_the_state_and_a_pause_does_not() {
 
 #[test]
 fn a_limit_has_a_note_also_in_a_valid_test() {
-    let keys: Vec<_> = (0..64).map(|key| format!("k{key}=\u{1b}[2J")).collect();
+    let keys: Vec<_> = (0..64).map(|key| format!("k{key}=a\u{1b}[2J")).collect();
     let options = format!("--node-count 1 --time-limit 1 --rate 2 -- state!,{}", keys.join(","));
     let Some((folder, summary)) = test("limit", &options, 0) else { return };
 
