@@ -13,12 +13,14 @@ use super::{coverage, lines};
 use crate::cli::input::is_json;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::search::Search;
-use crate::cli::print::terminal::{invalid, print, print_note, print_styled, strict_status, verdict_status};
+use crate::cli::print::terminal::{exit_status, invalid, print, print_note, print_styled};
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::flag::PLAN;
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::verdict::decision::decide;
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -70,15 +72,15 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
             merged.get_or_insert_with(|| Merged::new(&summary)).add(file, summary, line)?;
         }
     }
-    let merged =
+    let mut merged =
         merged.ok_or_else(|| invalid("no summary found: expected *.json files of `explore --summary`"))?;
 
-    if let Some([one, other]) = merged.different_builds() {
-        print_note(&format_args!(
-            "{} and {} are results of different builds of the program: one of them may be out of date",
-            one.display(),
-            other.display()
-        ));
+    if let Some(gap) = merged.gap_of_programs() {
+        // The failure can be that of the older program.
+        if merged.findings.failures.count() > 0 {
+            print_note(&gap);
+        }
+        merged.findings.gaps.add(gap);
     }
 
     let (verdict, mut conclusion) = merged.conclude();
@@ -87,8 +89,8 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
     }
     let task = search.and_then(|(search, _)| search.task);
-    let gaps =
-        if verdict == Verdict::Valid { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
+    let is_decided = verdict == Verdict::Valid || merged.findings.gaps.first_blocking().is_some();
+    let gaps = if is_decided { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
     if args.json {
         for line in gaps {
             print_note(&line);
@@ -100,7 +102,7 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         conclusion.splice(place..place, gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
-    Ok(strict_status(verdict_status(verdict), args.strict, !merged.findings.gaps.is_empty()))
+    Ok(exit_status(decide([(verdict, &merged.findings.gaps)]), args.strict))
 }
 
 /// Returns the sorted JSON files of a folder, or the path itself if it is no folder.
@@ -151,7 +153,7 @@ impl Merged {
             if !lists_gaps {
                 findings.gaps = search.gaps(&flags, line);
                 if findings.without_clients > 0 && !flags.has(PLAN) {
-                    findings.gaps.add(Gap::FewClients);
+                    findings.gaps.add(GapKind::FewClients);
                 }
             }
         }
@@ -171,11 +173,15 @@ impl Merged {
         Some(gaps.collect::<Vec<_>>().join(",")).filter(|gaps| !gaps.is_empty())
     }
 
-    /// Returns two files whose programs differ. Two machines can also build one source differently.
-    fn different_builds(&self) -> Option<[&Path; 2]> {
+    /// Returns the gap of shards whose programs differ, so that no program has passed all seeds.
+    fn gap_of_programs(&self) -> Option<Gap> {
         let mut known = self.shards.values().filter(|source| source.build.is_some());
         let first = known.next()?;
-        known.find(|other| other.build != first.build).map(|other| [&*first.file, &*other.file])
+        let other = known.find(|other| other.build != first.build)?;
+        let [first, other] = [first, other].map(|source| source.file.display());
+        let text =
+            format!("{first} and {other} are results of different builds; run all shards with one build");
+        Some(Gap::new(GapKind::DifferentPrograms, text))
     }
 
     /// Returns the parts that are not complete, each with its reason.

@@ -10,7 +10,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::driver::check_driver;
 use crate::cli::job::further_tests::gap_of_plan;
 use crate::cli::job::plan_folder;
-use crate::cli::job::plans::{plan_files, read_plan};
+use crate::cli::job::plans::{is_saved_failure, plan_files, read_plan};
 use crate::cli::job::search::note_failed_task;
 use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
@@ -24,6 +24,7 @@ use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::flag::REGRESSIONS;
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -70,6 +71,9 @@ pub(super) fn run(
         fits(plan, seeds) && check_driver(&plan.settings, runner.driver(), output.line).is_ok()
     });
 
+    if let Some((file, _)) = fitting.iter().find(|(file, plan)| is_saved_failure(file, plan)) {
+        output.program.check_for_saved(file)?;
+    }
     findings.gaps.extend(gap(output, &skipped, seeds));
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
@@ -92,7 +96,6 @@ pub(super) fn run(
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
         findings.gaps.extend(run.results.gaps.iter().map(|gap| gap.in_plan(&name(&file))));
-        findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
         output.progress.suspend(|| note_failed_task(&plan, &name(&file)));
         if tried.verdict != Verdict::Invalid && replay.as_ref().is_some_and(Replay::has_failed) {
@@ -100,10 +103,16 @@ pub(super) fn run(
         }
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
-            findings.gaps.add(Gap::UnknownPlan(name(&file)));
+            findings.gaps.add(Gap::new(
+                GapKind::UnknownPlan,
+                format!("the verdict of the saved plan {} is unknown", name(&file)),
+            ));
         } else if let (Some(replay), Verdict::Valid) = (&replay, tried.verdict) {
             findings.gaps.extend(replay.gap());
             output.progress.suspend(|| print_line(args, &format!("{}: {replay}", name(&file))))?;
+        }
+        if tried.verdict == Verdict::Valid && !output.program.is_virtual {
+            findings.gaps.add(GapKind::ByChance);
         }
         let Some(failure) = &tried.failure else { continue };
 

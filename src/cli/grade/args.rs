@@ -39,10 +39,10 @@ pub(crate) struct GradeArgs {
     /// Check the suite and print its tasks, without grading
     #[arg(long, conflicts_with_all = ["json", "junit", "csv"])]
     pub(super) list: bool,
-    /// Tasks to grade at the same time; more than one can make tests in real time with latency limits fail [default: 1, with
-    /// --sim the number of cores]
+    /// Tasks to grade at the same time; more than one can make tests in real time with latency limits fail, and --jobs 1 also
+    /// runs the tests of an exercise one by one [default: 1, with --sim the number of cores]
     #[arg(long, value_name = "COUNT", value_parser = whole_number::<u8>(1..=64))]
-    jobs: Option<u8>,
+    pub(super) jobs: Option<u8>,
     /// Run the tests in virtual time
     #[arg(long)]
     pub(super) sim: bool,
@@ -58,7 +58,7 @@ pub(crate) struct GradeArgs {
     /// First seed of each task, unless the task has its own
     #[arg(long, value_name = "NUMBER", default_value_t = FIRST_SEED, value_parser = whole_number(0..=u64::MAX))]
     pub(super) seed: u64,
-    /// Tests that each task has to pass, each with the next seed [default: 1; with --sim, the task's number or 3]
+    /// Tests that each task has to pass, each with the next seed [default: the task's number, or 3]
     #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = whole_number::<u64>(1..=SEEDS_MAX))]
     pub(super) seeds: Option<u64>,
     /// Maximum real time for one test [default: 600 plus 30 times its time limit and --init-timeout]
@@ -115,7 +115,7 @@ const EXAMPLES: &str = "Examples:
   A class, with a subfolder for each student, in one table:
     messenger grade lab.toml --sim --submissions class --bin ./node --csv grades.csv
 
-Exit status: 0 all tasks passed, 1 a task failed, 2 a gap with --strict, 254 invalid arguments or suite, 255 the grade is incomplete.";
+Exit status: 0 all tasks passed, 1 a task failed, 2 a task is unknown, or has a gap with --strict, 254 invalid arguments or suite, 255 the grade is incomplete.";
 
 /// Accepts any path as a suite. Shell completions suggest the built-in suites.
 #[derive(Clone)]

@@ -24,14 +24,13 @@ use self::stop::Stop;
 use self::submission::Submission;
 use self::suite::Checked;
 use self::task::Grader;
-use self::test::Test;
 use super::interrupt::{catch_signals, check_signal, on_first_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flag_warnings;
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{
-    NO_VERDICT, invalid, print, print_error, print_note, print_styled, strict_status,
+    NO_VERDICT, exit_status, invalid, print, print_error, print_note, print_styled,
 };
 use crate::cli::print::text::Text;
 use crate::cli::store::{Store, clean};
@@ -43,7 +42,8 @@ use crate::workbench::open_files::{self, Room};
 use crate::workbench::report::files::check_own_page;
 use crate::workbench::text::flag::STRICT;
 use crate::workbench::text::format::{counted, with_path};
-use crate::workbench::verdict::gap::{Gap, NOT_VERIFIED};
+use crate::workbench::verdict::gap::NOT_VERIFIED;
+use crate::workbench::verdict::gap_kind::GapKind;
 
 /// The pipes of a test's process or of a conversation, with both ends during the start.
 const OPEN_FILES_PER_TASK: u64 = 8;
@@ -119,7 +119,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if let Some(mistake) = grader.mistake.into_inner() {
         return Err(mistake.into());
     }
-    Ok(strict_status(u8::from(!table.is_passed()), args.output.strict, !table.gaps().is_empty()))
+    Ok(exit_status(table.decision(), args.output.strict))
 }
 
 /// Prints a note for each way in which a wrong program can get points.
@@ -135,7 +135,7 @@ fn note_unearned_points(
         line.warn([note.to_owned()])?;
     }
     for checked in tasks {
-        for gap in checked.gaps().iter().filter(|gap| **gap != Gap::MissingSeeds) {
+        for gap in checked.gaps().iter().filter(|gap| gap.kind() != GapKind::MissingSeeds) {
             print_note(&format_args!("task {}: {gap}, so a wrong node can pass it", checked.task.name));
         }
         for warning in checked.flag_warnings() {
@@ -263,15 +263,7 @@ fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> i
         show(args, &output::gap_lines(table));
     }
 
-    let has_further_tests =
-        |checked: &Checked<'_>| checked.test.as_ref().is_some_and(Test::lacks_seeds_in_real_time);
-    if table.rows.iter().any(|row| row.passed() > 0) && tasks.iter().any(has_further_tests) {
-        print_note(
-            &"in real time, a grade runs only the first test of each exercise: --sim or `test --task` runs them all",
-        );
-    }
-
-    let is_shortened = tasks.iter().any(|checked| checked.gaps().contains(&Gap::MissingSeeds));
+    let is_shortened = tasks.iter().any(|checked| checked.gaps().has_kind(GapKind::MissingSeeds));
     let remark = args.seeds.filter(|_| is_shortened).map(|seeds| format!(", but only with --seeds {seeds}"));
     let total = |row: &Row<'_>| {
         let weak = row.tasks.iter().filter(|graded| graded.gaps.qualify_pass(args.output.strict)).count();

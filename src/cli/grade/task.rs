@@ -4,7 +4,7 @@ use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
-use std::{fs, io};
+use std::{fs, io, mem};
 
 use super::args::GradeArgs;
 use super::progress::Progress;
@@ -16,7 +16,6 @@ use crate::cli::interrupt::check_signal;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::flags::Flags;
 use crate::cli::job::interpreters::script_extensions;
-use crate::cli::job::project::Stale;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
@@ -28,6 +27,7 @@ use crate::workbench::text::flag::{
 };
 use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::mistake::Mistake;
 
 /// What all tasks of a grade share.
@@ -67,12 +67,6 @@ impl Grader<'_> {
             Attempt { grader: self, submission, program, gaps: self.line.gaps(&self.line.flags) };
         let on_path = attempt.program_on_path();
         attempt.gaps.extend(on_path.clone().into_iter().chain(checked.gaps()));
-        if let Some(Stale::Other(evidence)) = attempt.stale_program() {
-            self.progress.suspend(|| {
-                print_note(&format_args!("task {}: {evidence}; {}", task.name, Gap::SkippedBuild));
-            });
-            attempt.gaps.add(Gap::SkippedBuild);
-        }
 
         let mut graded = Graded {
             task,
@@ -154,24 +148,28 @@ impl Attempt<'_> {
         }
 
         let Some(test) = test else { return Ok(CaseOutcome::Passed) };
-        let mut combined = Combined::default();
-        for (number, &seed) in (1..).zip(&test.seeds) {
-            // A report can have tens of megabytes, so only that of the last seed is kept.
-            if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
-                // `messenger clean` may have removed it.
-                let _ = fs::remove_dir_all(folder);
-            }
-
+        let (mut combined, mut is_first) = (Combined::default(), true);
+        for (number, (seeds, flags)) in (1..).zip(test.batches(args)) {
             // If stderr is a terminal, it shows the running step of each task.
-            let step = format!("{name}: test {number} of {}, seed {seed}", test.seeds.len());
-            let outcome = progress.step(&step, || self.run_seed(test, seed, graded))?;
-            if !outcome.is_passed() {
-                return Ok(outcome);
+            let step = match seeds {
+                [seed] => format!("{name}: test {number} of {}, seed {seed}", test.seeds.len()),
+                _ => format!("{name}: {} tests", seeds.len()),
+            };
+            for outcome in progress.step(&step, || self.run_batch(test, seeds, flags, graded))? {
+                let outcome = self.record(test, outcome, mem::take(&mut is_first), graded)?;
+                if !outcome.is_passed() {
+                    // Tests side by side end in any order, and the failure has ended the others.
+                    if seeds.len() > 1 {
+                        graded.seeds = Vec::from_iter(graded.test.as_ref().and_then(|test| test.seed));
+                    }
+                    return Ok(outcome);
+                }
+                combined.add(graded.test.as_mut().and_then(|test| test.shown.take()).unwrap_or_default());
             }
-            combined.add(graded.test.as_mut().and_then(|test| test.shown.take()).unwrap_or_default());
         }
         combined.update(&mut graded.gaps);
-        Ok(CaseOutcome::Passed)
+        let unknown = |gap: &Gap| CaseOutcome::Error(format!("{}: {}", Status::Unknown.name(), gap.line()));
+        Ok(graded.gaps.first_blocking().map_or(CaseOutcome::Passed, unknown))
     }
 
     /// Returns the file of the program, or its name on `PATH`. A file in the submission's folder takes precedence.
@@ -191,20 +189,18 @@ impl Attempt<'_> {
         }
     }
 
-    /// Checks a program whose name depends on the task. The command has checked any other one.
-    fn stale_program(&self) -> Option<Stale> {
-        let program =
-            self.program.as_ref().filter(|&program| Some(program) != self.grader.args.bin.as_ref())?;
-        self.grader.line.skipped_build()?.check(Path::new(program))
-    }
-
     /// Returns the gap of a program that is not the submission's.
     fn program_on_path(&self) -> Option<Gap> {
         // `program_path` is absolute for a file of the submission, and a bare name for a program on `PATH`.
         if !self.grader.expects_files || self.program_path().ok()?.is_absolute() {
             return None;
         }
-        Some(Gap::ProgramOnPath { submission: self.submission.name.clone(), program: self.program.clone()? })
+        let text = format!(
+            "{} has no file {}, so the program on PATH ran",
+            self.submission.name,
+            self.program.as_ref()?
+        );
+        Some(Gap::new(GapKind::ProgramOnPath, text))
     }
 
     /// Returns the script in `--bin python3 -- node.py`.
@@ -225,15 +221,20 @@ impl Attempt<'_> {
         command
     }
 
-    fn run_seed(&self, test: &Test, seed: u64, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
-        let mut flags =
-            if test.has_seeds_of_plan { test.flags.clone() } else { test.flags.with(SEED, seed.to_string()) };
+    /// Runs tests in one process, and returns their outcomes in the order in which they have ended.
+    fn run_batch(
+        &self,
+        test: &Test,
+        seeds: &[u64],
+        mut flags: Flags,
+        graded: &mut Graded<'_>,
+    ) -> io::Result<Vec<Outcome>> {
         if let Some(program) = &self.program {
             flags = flags.with(BIN, program);
         }
         let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
-        graded.seeds.push(seed);
-        let command = graded.command.insert(self.shell_command(&graded.task.name, seed, &flags));
+        graded.seeds.extend(seeds);
+        let command = graded.command.insert(self.shell_command(&graded.task.name, seeds[0], &flags));
         let mut flags = flags.with(GRADED, &*command).with(GRADED_GAP, serde_json::to_string(&self.gaps)?);
         let all_seeds = self.grader.flags(&graded.task.name).without(&[SEED, SEEDS]);
         // `--last` does not read the suite, so the report has to describe the other tests.
@@ -248,13 +249,27 @@ impl Attempt<'_> {
             }
         }
         graded.test = None;
+        remove_report(graded);
 
         self.submission.store.note_change();
-        let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
+        self.run_tests(&flags, test.timeout, seeds.len())
+    }
+
+    /// Makes an outcome that of the task's last test.
+    fn record(
+        &self,
+        test: &Test,
+        outcome: Outcome,
+        is_first: bool,
+        graded: &mut Graded<'_>,
+    ) -> io::Result<CaseOutcome> {
+        remove_report(graded);
+        let seed = outcome.seed.unwrap_or_default();
         if test.has_seeds_of_plan {
             graded.seeds = Vec::from_iter(outcome.seed);
         }
-        graded.gaps.add_test(&outcome.gaps, outcome.seed.unwrap_or(seed), graded.seeds.len() == 1);
+        let outcome = graded.test.insert(outcome);
+        graded.gaps.add_test(&outcome.gaps, seed, is_first);
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;
@@ -284,18 +299,33 @@ impl Attempt<'_> {
         }
     }
 
-    /// Runs a test in another process.
-    fn run_test(&self, flags: &Flags, timeout: Duration) -> io::Result<Outcome> {
+    /// Runs `count` tests in another process, up to the first failure. `timeout` is that of one test.
+    fn run_tests(&self, flags: &Flags, timeout: Duration, count: usize) -> io::Result<Vec<Outcome>> {
         let Submission { folder, store, .. } = self.submission;
         // The test runs in the submission's folder, where a relative path would name another store.
         let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
         let mut command = self.command(&std::env::current_exe()?);
         command.args(["test", NO_PROJECT.name, JSON.name]).args(flags.with(STORE, store).words());
 
+        let timeout = timeout.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
         let output = self.grader.stop.run(&mut command, timeout)?;
-        let mut outcome: Outcome = serde_json::from_slice(&output.stdout)
-            .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))?;
-        outcome.program_error.take().map_or(Ok(outcome), |mistake| Err(mistake.into()))
+        let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+        let mut outcomes: Vec<Outcome> = lines.map_while(Result::ok).collect();
+        if let Some(mistake) = outcomes.iter_mut().find_map(|outcome| outcome.program_error.take()) {
+            return Err(mistake.into());
+        }
+        if outcomes.len() < count && outcomes.iter().all(Outcome::is_passed) {
+            return Err(io::Error::other(format!("the test could not run: {}", first_error(&output))));
+        }
+        Ok(outcomes)
+    }
+}
+
+/// Removes the report of a task's previous test. A report can have tens of megabytes, so only the last one is kept.
+fn remove_report(graded: &mut Graded<'_>) {
+    if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
+        // `messenger clean` may have removed it.
+        let _ = fs::remove_dir_all(folder);
     }
 }
 

@@ -17,9 +17,10 @@ use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
 use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::text::flag::{
-    BIN, HOSTS, ISOLATE, NODES_FILE, PLAN, POSITIONAL, RULES, SEED, SIM, TASK, WORKLOAD,
+    BIN, HOSTS, ISOLATE, JOBS, NODES_FILE, PLAN, POSITIONAL, RULES, SEED, SIM, TASK, TEST_COUNT, WORKLOAD,
 };
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
@@ -45,9 +46,20 @@ pub(super) struct Test {
 }
 
 impl Test {
-    /// Whether this is an exercise whose other tests real time leaves out.
-    pub(super) fn lacks_seeds_in_real_time(&self) -> bool {
-        self.flags.has(TASK) && !self.flags.has(SIM) && self.seeds.len() == 1
+    /// Returns the seeds of each process of `messenger test`, and the flags that select them.
+    ///
+    /// In real time, one process has all tests of an exercise, because it runs them side by side.
+    pub(super) fn batches(&self, args: &GradeArgs) -> Vec<(&[u64], Flags)> {
+        let from = |seed: u64| self.flags.with(SEED, seed.to_string());
+        if self.flags.has(TASK) && !self.flags.has(SIM) && self.seeds.len() > 1 {
+            let (first, count) = (self.seeds[0], self.seeds.len() as u64);
+            let is_whole = first == FIRST_SEED && count == self.whole.count;
+            let flags =
+                if is_whole { self.flags.clone() } else { from(first).with(TEST_COUNT, count.to_string()) };
+            return vec![(&self.seeds, if args.jobs == Some(1) { flags.with(JOBS, "1") } else { flags })];
+        }
+        let flags = |seed| if self.has_seeds_of_plan { self.flags.clone() } else { from(seed) };
+        self.seeds.chunks(1).map(|seeds| (seeds, flags(seeds[0]))).collect()
     }
 
     /// Checks the options, the limits and the requirements of a task.
@@ -97,10 +109,10 @@ impl Test {
         let (first, default, count) = if own.has(SEED) || own.has(PLAN) {
             (settings.seed, task.seeds.unwrap_or(1), None)
         } else {
-            (args.seed, task::test_count(task, flags.has(SIM)), args.seeds)
+            (args.seed, task::test_count(task), args.seeds)
         };
         if count.is_some_and(|count| count < default) {
-            gaps.add(Gap::MissingSeeds);
+            gaps.add(GapKind::MissingSeeds);
         }
 
         let planned = settings.time_limit + settings.search.init_timeout.unwrap_or_default();

@@ -19,7 +19,7 @@ pub(super) fn help(words: &[String], screen: Option<Screen>) -> Option<Text> {
             .short_time_limit
             .map(|seconds| format!(" (all but two take {seconds} s)"))
             .unwrap_or_default();
-        screen.paragraph("tests", &format!("{}{short}", test_count(task, true)));
+        screen.paragraph("tests", &format!("{}{short}", test_count(task)));
         task.requirements.iter().for_each(|requirement| screen.paragraph("requires", requirement.name()));
         if !task.hint.is_empty() {
             screen.paragraph("hint", &task.hint);

@@ -27,14 +27,10 @@ pub(super) fn gap_of_task(
 ) -> io::Result<Option<Gap>> {
     let name = flags.only(&[TASK]);
     let Some(task) = task::of(&name)? else {
-        return Ok(failure
-            .outcome
-            .gap_of_last
-            .clone()
-            .map(|sentence| Gap::Recorded(GapKind::FewSeeds, sentence)));
+        return Ok(failure.outcome.gap_of_last.clone().map(|sentence| Gap::new(GapKind::FewSeeds, sentence)));
     };
     let changes = task::changes(&task, &flags.without(&[PLAN]), line)?;
-    let count = task::test_count(&task, failure.was_virtual());
+    let count = task::test_count(&task);
     let test = || with_all_seeds(name.chain(&changes), count, program).chain(&flags_of_nodes(program, line));
     // Other seeds of one test do not have the faults of the task's other tests, so `--test-count` does not count.
     Ok(Gap::of_seeds(1, count, || line.command("test", &test())))

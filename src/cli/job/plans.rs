@@ -1,10 +1,12 @@
 //! The files that `--plan` and `--regressions` name.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use serde::Deserialize;
 
+use super::project::REGRESSIONS_FOLDER;
 use crate::cli::input::{expecting, is_json, read_text};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::program;
@@ -59,6 +61,18 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     files.sort();
     Ok(files)
+}
+
+/// Whether a file has a failure that a search has saved. A search saves none of messenger's own nodes.
+pub(in crate::cli) fn is_saved_failure(file: &Path, plan: &Plan) -> bool {
+    // The name of such a file ends with a CRC-32.
+    let has_hash = |name: &str| {
+        let hash = name.rsplit('-').next().unwrap_or_default();
+        name.starts_with(plan.workload.name()) && hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok()
+    };
+    plan.seed_counts.is_some()
+        || file.parent().is_some_and(|folder| folder.ends_with(REGRESSIONS_FOLDER))
+        || file.file_stem().and_then(OsStr::to_str).is_some_and(has_hash)
 }
 
 /// Returns the outcome and the folder of a plan's report, if it is part of a complete one.

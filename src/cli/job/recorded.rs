@@ -17,6 +17,7 @@ use crate::workbench::report::outcome::{Outcome, Status, Subject};
 use crate::workbench::report::runs::GRADES_PAGE;
 use crate::workbench::text::flag::{BIN, Flag, LAST, NO_PROJECT, PLAN, STORE, TASK, WORKLOAD};
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 ///
@@ -30,7 +31,7 @@ pub(super) fn check(
 ) -> io::Result<()> {
     let is_last = plan.is_none();
     let is_selected = program.bin.is_some() || program.own.is_chosen();
-    let is_default = !is_selected && program.is_built_in();
+    let is_default = program.is_default();
     let Some(earlier) = earlier else {
         if is_default {
             print_note(&"no report beside the plan names its program: use --bin to test yours");
@@ -38,18 +39,8 @@ pub(super) fn check(
         return Ok(());
     };
 
-    let Subject { name: nodes, is_built_in, is_virtual: was_virtual, .. } = &earlier.subject;
-    if is_default && !is_built_in {
-        let test = match plan {
-            Some(plan) => Flags::default().with(PLAN, plan),
-            None => line.flags.only(&[LAST, STORE, NO_PROJECT]),
-        };
-        return Err(invalid(format!(
-            "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-            earlier.command(&test.chain(&line.flags.only(&[WORKLOAD])).to_string(), line)
-        )));
-    }
-
+    let Subject { name: nodes, is_virtual: was_virtual, .. } = &earlier.subject;
+    earlier.check_program(plan, program, line)?;
     if let Some(name) = &earlier.submission {
         print_note(&format_args!(
             "this is a test of the submission {name}, but the nodes do not run in its folder: check that {} is its program",
@@ -81,11 +72,11 @@ fn gap_of_repetition(earlier: &RecordedTest, program: &Program<'_>) -> Option<Ga
     if earlier.outcome.is_passed() {
         None
     } else if earlier.was_virtual() && !program.can_be_virtual() {
-        Some(Gap::NoVirtualTime)
+        Some(Gap::from(GapKind::NoVirtualTime))
     } else {
         // Fixed addresses do not repeat a failure that had random ones either.
         (earlier.subject.has_random_addresses || program.has_random_addresses())
-            .then_some(Gap::RandomAddresses)
+            .then_some(Gap::from(GapKind::RandomAddresses))
     }
 }
 
@@ -107,6 +98,27 @@ impl RecordedTest {
     /// Returns `None` if the plan is not part of a complete report.
     pub(super) fn read(plan: &Path) -> Option<Self> {
         report_of(plan).map(|(outcome, folder)| Self::new(outcome, &folder))
+    }
+
+    /// Refuses to test messenger's own node in place of this test's program. `plan` is `None` for `--last`.
+    pub(super) fn check_program(
+        &self,
+        plan: Option<&Path>,
+        program: &Program<'_>,
+        line: &CommandLine<'_>,
+    ) -> io::Result<()> {
+        if !program.is_default() || self.subject.is_built_in {
+            return Ok(());
+        }
+        let test = match plan {
+            Some(plan) => Flags::default().with(PLAN, plan),
+            None => line.flags.only(&[LAST, STORE, NO_PROJECT]),
+        };
+        Err(invalid(format!(
+            "--bin is missing: the report of this plan is a test of {}. To test that program again, run: {}",
+            self.subject.name,
+            self.command(&test.chain(&line.flags.only(&[WORKLOAD])).to_string(), line)
+        )))
     }
 
     pub(in crate::cli) const fn is_reduced(&self) -> bool {

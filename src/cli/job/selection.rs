@@ -35,6 +35,9 @@ impl<'a> Jobs<'a> {
         let job = |flags: Flags| {
             let job = Job::new(flags, line)?;
             if let Some(plan) = job.flags.value(PLAN) {
+                if job.is_saved {
+                    job.program.check_for_saved(Path::new(plan))?;
+                }
                 recorded::check(Some(Path::new(plan)), job.earlier(), &job.program, line)?;
             }
             let has_latency =
@@ -66,11 +69,13 @@ impl<'a> Jobs<'a> {
             return Ok(Self::Tests(vec![job(flags)?]));
         };
         plan_folder::note_skipped(PLAN, path, &plan_folder::unused(path, &files), line);
-        recorded::check(Some(path), None, &Job::new(flags.with(PLAN, &files[0]), line)?.program, line)?;
         let of_file = |file: PathBuf| {
-            let job = Job::new(flags.with(PLAN, &file), line)?;
+            let mut job = Job::new(flags.with(PLAN, &file), line)?;
+            job.is_saved = true;
             job.check(line).map_err(with_path(&file)).map(|()| (file, job))
         };
-        files.into_iter().map(of_file).collect::<io::Result<_>>().map(Self::Plans)
+        let jobs: Vec<_> = files.into_iter().map(of_file).collect::<io::Result<_>>()?;
+        jobs.iter().try_for_each(|(_, job)| job.program.check_for_saved(path))?;
+        Ok(Self::Plans(jobs))
     }
 }

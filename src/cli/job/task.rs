@@ -14,8 +14,9 @@ use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::grade::{GOSSIP_GLOMERS, Suite, Task};
 use crate::workbench::report::outcome::TaskTests;
-use crate::workbench::text::flag::{Flag, HOSTS, ISOLATE, PLAN, RULES, SEED, SIM, TASK, TEST_COUNT};
+use crate::workbench::text::flag::{Flag, HOSTS, ISOLATE, PLAN, RULES, SEED, TASK, TEST_COUNT};
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::world::plan::Plan;
 
 /// The suite of `test --task` and `explore --task`.
@@ -67,7 +68,7 @@ impl Exercise {
             plan.settings.search.requirements = task.requirements;
         }
 
-        let is_complete = plan.settings.seed == FIRST_SEED && count >= test_count(&task, flags.has(SIM));
+        let is_complete = plan.settings.seed == FIRST_SEED && count >= test_count(&task);
         let omissions = if is_complete { Flags::default() } else { flags.only(&SEED_FLAGS) };
         let changes = changes(&task, flags, line)?;
         Ok(Self { task, is_of_course: flags.has(TASK), changes, omissions })
@@ -87,7 +88,7 @@ impl Exercise {
 
 /// Returns why a pass with these changes does not verify its task.
 pub(super) fn gap(changes: &Flags) -> Option<Gap> {
-    (!changes.is_empty()).then(|| Gap::ChangedTask(changes.to_string()))
+    (!changes.is_empty()).then(|| Gap::new(GapKind::ChangedTask, changes))
 }
 
 /// Returns the tasks of [`SUITE`] that the values of `--task` name.
@@ -128,9 +129,9 @@ pub(super) fn of(flags: &Flags) -> io::Result<Option<Task>> {
     }
 }
 
-/// Returns the number of tests of a task, unless an option sets it. A grade in real time runs only the first.
-pub(in crate::cli) fn test_count(task: &Task, is_virtual: bool) -> u64 {
-    if is_virtual { task.seeds.unwrap_or(DEFAULT_SEEDS) } else { 1 }
+/// Returns the number of tests of a task, unless an option sets it.
+pub(in crate::cli) fn test_count(task: &Task) -> u64 {
+    task.seeds.unwrap_or(DEFAULT_SEEDS)
 }
 
 /// Returns the time limit of a task's short tests, if it has any.
@@ -146,7 +147,7 @@ pub(in crate::cli) fn short_time_limit(task: &Task) -> io::Result<Option<Duratio
 ///
 /// From [`FIRST_SEED`] on, these are the first and the last one, which has the long partition.
 pub(super) fn is_short(task: &Task, seed: u64) -> bool {
-    seed.checked_rem(test_count(task, true)).is_some_and(|rest| rest > FIRST_SEED)
+    seed.checked_rem(test_count(task)).is_some_and(|rest| rest > FIRST_SEED)
 }
 
 /// Whether flags replace the seeds of a task or a plan.

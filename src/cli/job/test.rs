@@ -25,6 +25,7 @@ use crate::workbench::text::flag::{
     BIN, Flag, JOBS, NO_SIM, NODE_ARGS, PLAN, POSITIONAL, Role, SEED, SIM, TASK, TIME_LIMIT,
 };
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::verdict::{effects, purpose};
 use crate::workbench::workload;
 use crate::workbench::world::World;
@@ -44,7 +45,9 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) repeated_seed: Option<u64>,
     /// Whether the job repeats a failure in real time, so that it can pass although the node is unchanged.
     pub(in crate::cli) may_pass_by_chance: bool,
-    /// Whether a grade runs this job, for one seed of a task.
+    /// Whether the plan is a saved failure without a report.
+    pub(super) is_saved: bool,
+    /// Whether a grade runs this job.
     is_graded: bool,
     /// See [`TestArgs::task_tests`]. A repetition keeps it.
     pub(in crate::cli) task_tests: Option<TaskTests>,
@@ -120,9 +123,7 @@ impl<'a> Job<'a> {
         let mut plan = planned.map_or_else(|| args.plan(), Ok)?;
         source.set_seed(args.seed, &mut plan);
         let count = match (&source, &task) {
-            (TestSource::Exercise, Some(task)) if !task::selects_seeds(&flags) => {
-                task::test_count(task, true)
-            }
+            (TestSource::Exercise, Some(task)) if !task::selects_seeds(&flags) => task::test_count(task),
             _ => args.test_count,
         };
 
@@ -138,9 +139,9 @@ impl<'a> Job<'a> {
         }
 
         let has_own_limit = flags.has(PLAN) || (flags.has(TASK) && flags.has(TIME_LIMIT));
-        // In real time, a test is short only beside the whole tests of its task.
-        let has_short_tests =
-            program.is_virtual || (flags.has(TASK) && args.graded.is_none() && !task::selects_seeds(&flags));
+        // In real time, a test is short only beside the whole tests of its task. A grade runs those of its own suite one by one.
+        let has_short_tests = program.is_virtual
+            || if flags.has(TASK) { !task::selects_seeds(&flags) } else { args.graded.is_some() };
         let short_time_limit = match &task {
             Some(exercise) if has_short_tests && !has_own_limit => task::short_time_limit(&exercise.task)?,
             _ => None,
@@ -152,11 +153,9 @@ impl<'a> Job<'a> {
         Ok(Self {
             short_time_limit: short_time_limit.filter(|&limit| limit < plan.settings.time_limit),
             repeated_seed: None,
-            may_pass_by_chance: match &source {
-                TestSource::Plan { report: Some(report) } => report.has_failed_in_real_time(),
-                TestSource::Plan { report: None } => !program.is_virtual && plan.origin.is_from_search(),
-                TestSource::Flags | TestSource::Exercise => false,
-            },
+            may_pass_by_chance: matches!(&source, TestSource::Plan { report: Some(report) } if report.has_failed_in_real_time()),
+            is_saved: matches!(source, TestSource::Plan { report: None })
+                && flags.value(PLAN).is_some_and(|file| plans::is_saved_failure(Path::new(file), &plan)),
             seeds: TestSeeds::new(count, &plan, &program, &flags),
             program,
             plan,
@@ -201,12 +200,17 @@ impl<'a> Job<'a> {
     /// Returns the gaps that each test has, apart from those that only its run shows.
     pub(in crate::cli) fn gaps(&self, line: &CommandLine<'_>) -> Gaps {
         let mut gaps = line.gaps(&self.flags);
-        // A grade runs each seed of a task by itself.
+        // A grade selects the seeds itself, and has its own gap for those that it leaves out.
         if !self.is_graded {
             gaps.extend(self.task.as_ref().and_then(Exercise::gap));
         }
         gaps.extend(Gaps::of_plan(&self.plan, || self.program.has_race_detector()));
         gaps.extend(self.gap_of_seeds(line));
+        let repeats_failure =
+            self.is_saved || (self.earlier().is_none() && self.plan.origin.is_from_search());
+        if repeats_failure && !self.program.is_virtual {
+            gaps.add(GapKind::ByChance);
+        }
         gaps
     }
 
@@ -236,7 +240,7 @@ impl<'a> Job<'a> {
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
         if self.is_graded && !allows_idle_faults && self.short_limit_of(world.settings().seed).is_none() {
             let is_from_search = self.plan.origin.is_from_search();
-            gaps.extend(effects::idle_kinds(world).map(|fault| Gap::IdleFault { fault, is_from_search }));
+            gaps.extend(effects::idle_kinds(world).map(|fault| Gap::of_idle_fault(fault, is_from_search)));
         }
         gaps
     }
@@ -383,7 +387,7 @@ fn follow_maelstrom(plan: &mut Plan, task: &Task, program: &Program<'_>) {
     }
     // If the seed is a multiple of the step, the first partition can last nearly the whole test. The step is
     // the task's number of tests, so exactly one of its consecutive seeds is such a multiple.
-    search.long_partition_step = Some(task::test_count(task, true));
+    search.long_partition_step = Some(task::test_count(task));
 }
 
 /// Makes some messages reach a node together, so that their handlers overlap, as a race detector needs.

@@ -67,7 +67,7 @@ pub struct Task {
     /// Requirements on the history of the test.
     #[serde(default, rename = "require")]
     pub(crate) requirements: Requirements,
-    /// Number of tests in virtual time, each with the next seed.
+    /// Number of tests, each with the next seed.
     pub(crate) seeds: Option<u64>,
     /// The time limit in seconds of all but two of these tests.
     #[serde(default, rename = "short-time-limit", deserialize_with = "seconds")]
@@ -275,11 +275,11 @@ impl Task {
         }
     }
 
-    /// Whether a valid test misses a limit.
+    /// Whether each limit that a valid test misses is about a latency.
     #[cfg(all(unix, feature = "cli"))]
-    pub(crate) fn misses_limit(&self, report: &Report<'_>) -> bool {
-        let results = std::cell::LazyCell::new(|| report.json());
-        self.limits.iter().any(|limit| limit.judge(&results).is_some())
+    pub(crate) fn misses_only_latencies(&self, report: &Report<'_>) -> bool {
+        let results = report.json();
+        self.limits.iter().all(|limit| limit.value.contains("latencies") || limit.judge(&results).is_none())
     }
 
     /// Explains the figures of a valid test that are above their limits.

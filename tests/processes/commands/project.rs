@@ -75,7 +75,7 @@ fn flags_win() {
     ] {
         assert_eq!(used_keys(&folder, &format!("test {flags}")), keys, "{flags}");
     }
-    assert_eq!(builds(&folder), 4);
+    assert_eq!(builds(&folder), 5);
 
     assert_eq!(
         used_keys(&folder, "explore -w lin-kv --node raft --seeds 1 --rate 50 --time-limit 3"),
@@ -84,7 +84,7 @@ fn flags_win() {
     assert!(
         run_in(&folder, "test --no-project -w echo --sim", 0).starts_with("testing messenger's own node")
     );
-    assert_eq!(builds(&folder), 4);
+    assert_eq!(builds(&folder), 5);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
 }
 
 #[test]
-fn a_subfolder_uses_the_project_and_with_another_program_only_its_store() {
+fn a_subfolder_uses_the_project_and_with_bin_only_its_store_and_build() {
     let root = project([PROGRAM, SHORT_TEST].concat());
     let inner = root.join("src/inner");
     fs::create_dir_all(&inner).unwrap();
@@ -197,7 +197,7 @@ fn a_subfolder_uses_the_project_and_with_another_program_only_its_store() {
         assert!(output.starts_with("testing "), "{output}");
         assert_eq!(inner.join("store/latest").exists(), flags == "--no-project");
     }
-    assert_eq!(builds(&root), 2);
+    assert_eq!(builds(&root), 3);
 }
 
 #[test]
@@ -209,6 +209,8 @@ fn the_file_of_another_user_is_not_used_from_a_subfolder() {
         let output = run_in(&root.join("inner"), "test -w echo --sim", 0);
         assert!(output.contains("belongs to another user") && builds(&root) == 0, "{output}");
         run_in(&root.join("inner"), "test --task 1 --sim", 254);
+        let output = run_in(&root.join("inner"), "test -w echo --strict --bin ../node", 254);
+        assert!(output.contains("the build does not run") && builds(&root) == 0, "{output}");
     }
 }
 

@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::support::{kill, messenger, numbered_folder, python, run_in, run_text, watch};
+use serde_json::Value;
+
+use crate::support::{kill, messenger, numbered_folder, python, run_in, watch};
 
 /// Responds to `echo`. Its arguments are its habits and mistakes. Each start appends its process id to `store/starts`.
 const NODE: &str = "
-import fcntl, json, os, sys, traceback
+import fcntl, json, os, signal, socket, sys, traceback
 has = sys.argv.__contains__
 for line in sys.stdin:
     message = json.loads(line)
@@ -20,9 +22,8 @@ for line in sys.stdin:
         if has('exits'): sys.exit(3)
         if has('locks'): fcntl.flock(lock := open('n0.lock', 'w'), fcntl.LOCK_EX | fcntl.LOCK_NB)
         start = open('store/starts').read().split().index(str(os.getpid())) + 1
-        if has('crashes-once') and start == 3: sys.exit('the third start')
-        if has('writes'): open('out.log', 'w').close()
-        if has('writes-elsewhere'): open(os.environ['TMPDIR'] + '/state-n0.json', 'w').close()
+        if has('crashes-once') and start == 3: print('the third start', file=sys.stderr, flush=True), signal.raise_signal(signal.SIGSEGV)
+        if has('listens'): server = socket.create_server(('127.0.0.1', int(sys.argv[-1])))
     elif has('first-are-silent') and start <= 18:
         continue
     elif body['type'] != 'echo':
@@ -72,47 +73,55 @@ fn all_tests_run_at_once_and_a_signal_leaves_only_finished_reports() {
 }
 
 #[test]
-fn a_node_with_a_fixed_lock_passes() {
+fn a_node_with_a_fixed_lock_needs_one_job() {
     let Some(root) = &prepare() else { return };
     let test = "test --task 1 --time-limit 2 --rate 50 --bin ./node.py";
-    let output = run_in(root, &format!("{test} -- locks"), 0);
-    assert!(output.contains("passed 3 tests") && output.contains("runs again alone"), "{output}");
-    assert_eq!(reports(root).len(), 3);
+    let output = run_in(root, &format!("{test} -- locks"), 2);
+    assert!(output.contains("BlockingIOError") && output.contains("pass --jobs 1"), "{output}");
 
     let output = run_in(root, &format!("{test} --jobs 1 -- locks"), 0);
-    assert!(output.contains("passed 3 tests") && !output.contains("runs again alone"), "{output}");
+    assert!(output.contains("passed 3 tests") && !output.contains("runs again"), "{output}");
 }
 
 #[test]
-fn a_run_that_does_not_count_keeps_its_evidence() {
+fn a_port_that_another_test_has_is_no_fault() {
     let Some(root) = &prepare() else { return };
-    let output = run_in(root, "test --task 1 --time-limit 3 --bin ./node.py -- crashes-once", 0);
-    let page = output.lines().find_map(|line| line.split_once(" is in ")).expect(&output).1;
-    assert!(fs::read_to_string(root.join(page)).unwrap().contains("the third start"));
+    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let output = run_in(root, &format!("test --task 1 --time-limit 2 --rate 50 --bin ./node.py -- listens {port}"), 0);
+    assert!(output.contains("passed 3 tests") && output.contains("that shows no fault"), "{output}");
     assert_eq!(reports(root).len(), 3);
-    assert!(run_in(root, "test --last --bin ./node.py", 254).contains("no failed test"));
+}
 
-    run_in(root, "test -w echo --sim --time-limit 1", 0);
+#[test]
+fn a_second_run_does_not_hide_a_crash() {
+    let Some(root) = &prepare() else { return };
+    let output = run_in(root, "test --task 1 --time-limit 3 --junit cases.xml --bin ./node.py -- crashes-once", 2);
+    assert!(output.contains("not verified: failed run: ") && output.contains("SIGSEGV"), "{output}");
+
+    let results = fs::read_to_string(root.join("store/latest/results.json")).unwrap();
+    let results: Value = serde_json::from_str(&results).unwrap();
+    assert_eq!([&results["verdict"], &results["valid"], &results["first_run"]["verdict"]], ["unknown", "unknown", "invalid"]);
+    assert_eq!(results["passed"], false);
+    let cases = fs::read_to_string(root.join("cases.xml")).unwrap();
+    assert!(cases.contains("first run, beside other tests: invalid") && cases.contains("second run: valid"), "{cases}");
+    assert!(cases.contains(r#"failures="0" errors="1""#), "{cases}");
+    let page = root.join(results["first_run"]["report"].as_str().unwrap());
+    assert!(fs::read_to_string(&page).unwrap().contains("the third start"));
+
+    // The last failure is always kept.
+    fs::write(root.join("wrong"), "").unwrap();
+    run_in(root, "test -w echo --node-count 1 --time-limit 0.2 --rate 50 --bin ./node.py", 1);
     run_in(root, "clean --keep 1KB", 0);
-    assert!(!root.join(page).exists());
+    assert!(!page.exists());
 }
 
 #[test]
-fn a_changed_file_excuses_only_one_wrong_result() {
-    let Some(root) = &prepare() else { return };
-    let output =
-        run_in(root, "test --task 1 --time-limit 3 --bin ./node.py -- writes wrong-in-3 wrong-in-6", 1);
-    assert_eq!(output.matches("runs again alone").count(), 1, "{output}");
-}
-
-#[test]
-fn a_temporary_file_with_the_name_of_a_node_is_shared() {
-    let Some(root) = &prepare() else { return };
-    let words = "test --task 1 --time-limit 2 --bin ./node.py -- writes-elsewhere wrong-in-3";
-    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
-    command.current_dir(root).env("TMPDIR", numbered_folder());
-    let (status, stdout, stderr) = run_text(command, b"");
-    assert!(status == Some(0) && stderr.contains("runs again alone"), "{stdout}{stderr}");
+fn a_wrong_result_is_invalid_only_if_the_test_also_fails_alone() {
+    for (mistakes, status) in [("wrong-in-3", 2), ("wrong-in-3 wrong-in-4", 1)] {
+        let Some(root) = &prepare() else { return };
+        let output = run_in(root, &format!("test --task 1 --time-limit 3 --bin ./node.py -- {mistakes}"), status);
+        assert_eq!(output.matches("runs again alone").count(), 1, "{output}");
+    }
 }
 
 /// Fails a short test of task 4, while the first six tests still wait for responses.
@@ -148,10 +157,10 @@ fn a_program_that_cannot_start_fails_without_a_second_run() {
 }
 
 #[test]
-fn a_programming_error_needs_no_second_run() {
+fn a_programming_error_fails_again_alone() {
     let Some(root) = &prepare() else { return };
     let output = run_in(root, "test --task 1 --time-limit 2 --bin ./node.py -- throws fails", 1);
-    assert!(output.contains("KeyError") && !output.contains("runs again alone"), "{output}");
+    assert!(output.contains("KeyError") && output.contains("INVALID"), "{output}");
 }
 
 #[test]
@@ -161,6 +170,18 @@ fn a_certain_failure_ends_the_test_without_a_final_phase() {
     assert!(output.contains("failed with error 10") && output.contains("had already failed"), "{output}");
     let history = fs::read_to_string(root.join("store/latest/history.jsonl")).unwrap();
     assert!(history.contains("invoke") && !history.contains("final"), "{history}");
+}
+
+#[test]
+fn a_grade_runs_all_tests_of_a_task() {
+    let Some(root) = &prepare() else { return };
+    let task = "name = 'a'\nabout = 'a'\ntest = '-w echo --node-count 1 --time-limit 0.2 --rate 50'";
+    fs::write(root.join("suite.toml"), format!("about = 'a'\n[[task]]\n{task}")).unwrap();
+    run_in(root, "grade suite.toml --bin ./node.py -- wrong-in-3", 1);
+
+    fs::remove_dir_all(root.join("store")).unwrap();
+    run_in(root, "grade --task 1 --strict --bin ./node.py", 0);
+    assert_eq!((starts(root).len(), reports(root).len()), (3, 1));
 }
 
 #[test]

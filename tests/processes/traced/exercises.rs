@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 
@@ -69,96 +68,24 @@ fn a_workload_tests_its_own_program_as_long_as_it_has_a_source() {
     assert!(run_in(root, "test --task 1", 255).contains("testing out/main"));
 }
 
-/// Makes a file older than those that are written next.
-fn make_old(file: &Path, seconds: u64) {
-    let time = SystemTime::now() - Duration::from_secs(seconds);
-    fs::File::open(file).unwrap().set_modified(time).unwrap();
-}
-
 #[test]
-fn another_program_of_the_project_is_a_gap_only_if_a_source_is_newer() {
+fn bin_builds_each_program_of_the_project() {
     let Some(root) = &project() else { return };
-    let commands = [
-        "test --task 1 --bin out/echo",
-        "grade --task 1 --bin out/{workload}",
-        "explore -w echo --seeds 1 --bin out/echo",
-    ];
-    run_in(root, "test --task 1", 0);
-    for file in ["sources/echo", "sources/main"] {
-        make_old(&root.join(file), 200);
+    let below = root.join("below");
+    fs::create_dir(&below).unwrap();
+    let interpreted = format!("test --task 1 --bin {} -- out/echo", crate::support::interpreter().unwrap());
+    for (folder, command) in [
+        (root, "test --task 1 --bin out/echo"),
+        (root, "grade --task 1 --bin out/{workload}"),
+        (root, "explore -w echo --seeds 1 --shrink 0 --bin out/echo"),
+        (root, &interpreted),
+        (&below, "test --task 1 --sim --bin ../out/echo"),
+    ] {
+        python(&root.join("sources/echo"), NODE);
+        run_in(folder, command, 0);
+        python(&root.join("sources/echo"), &NODE.replace("= body['echo']", "= 'wrong'"));
+        run_in(folder, command, 1);
     }
-    make_old(&root.join("out/echo"), 100);
-    fs::write(root.join("log.txt"), "").unwrap();
-    for command in commands {
-        run_in(root, &format!("{command} --strict"), 0);
-    }
-
-    fs::write(root.join("sources/shared.py"), "").unwrap();
-    for command in commands {
-        let output = run_in(root, &format!("{command} --strict"), 2);
-        assert!(
-            output.contains("--bin skips the build")
-                && output.contains("out/echo is not newer than sources/shared.py"),
-            "{output}"
-        );
-    }
-
-    for script in [numbered_folder().join("echo"), root.join("other.py"), root.join("plain")] {
-        python(&script, NODE);
-        make_old(&script, 100);
-        run_in(root, &format!("test --task 1 --strict --bin {}", script.display()), 0);
-    }
-}
-
-#[test]
-fn the_interpreter_of_a_virtual_environment_is_not_stale() {
-    let Some(root) = &project() else { return };
-    fs::create_dir_all(root.join(".venv/bin")).unwrap();
-    std::os::unix::fs::symlink(crate::support::interpreter().unwrap(), root.join(".venv/bin/python"))
-        .unwrap();
-    fs::write(root.join(".venv/pyvenv.cfg"), "").unwrap();
-    python(&root.join("node.py"), NODE);
-    run_in(root, "test --task 1 --strict --bin .venv/bin/python -- node.py", 0);
-
-    fs::write(root.join("config.json"), "{}").unwrap();
-    make_old(&root.join("config.json"), 100);
-    run_in(root, "test --task 1 --strict --bin .venv/bin/python -- -m node config.json", 0);
-}
-
-#[test]
-fn an_archive_can_be_stale_and_so_can_a_program_with_the_name_of_an_interpreter() {
-    let Some(root) = &project() else { return };
-    fs::create_dir(root.join("out")).unwrap();
-    for file in ["app.pyz", "node.py", "out/node"] {
-        python(&root.join(file), NODE);
-        make_old(&root.join(file), 100);
-    }
-    let test = format!("test --task 1 --strict --bin {} --", crate::support::interpreter().unwrap());
-    let output = run_in(root, &format!("{test} app.pyz"), 2);
-    assert!(output.contains("app.pyz is not newer than"), "{output}");
-    run_in(root, &format!("{test} -X app.pyz node.py"), 0);
-
-    let output = run_in(root, "test --task 1 --strict --bin out/node", 2);
-    assert!(output.contains("out/node is not newer than"), "{output}");
-}
-
-#[test]
-fn only_the_sources_that_cargo_has_listed_make_its_program_stale() {
-    let Some(root) = &project() else { return };
-    run_in(root, "test --task 1", 0);
-    let [own, other] = ["own source.rs", "other.rs"].map(|name| root.join(name));
-    for source in [&own, &other] {
-        fs::write(source, "").unwrap();
-    }
-    make_old(&root.join("out/echo"), 100);
-    let rule =
-        format!("{}: {}\n", root.join("out/echo").display(), own.display().to_string().replace(' ', "\\ "));
-    fs::write(root.join("out/echo.d"), rule).unwrap();
-
-    let command = "test --task 1 --strict --bin out/echo";
-    assert!(run_in(root, command, 2).contains("is not newer than own source.rs"));
-    make_old(&own, 200);
-    run_in(root, command, 0);
 }
 
 #[test]

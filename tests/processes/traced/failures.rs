@@ -249,7 +249,6 @@ fn a_short_plan_is_not_verified_unless_its_operations_run() {
         &output,
         "\nnot verified: an operation of the plan did not start\n1 of 1 plan passed; not verified: 1",
     );
-    assert_has(&run_in(&root, "test --sim --plan saved", 0), "plan passed with messenger's own node");
 
     let write = r#""operations": [{"at": "0s", "worker": 0, "f": "broadcast", "value": 1}]"#;
     let fields =
@@ -371,12 +370,12 @@ fn a_damaged_plan_beside_a_plan_json_is_an_error() {
 
 #[test]
 fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
-    let root = folder("skipped-plans");
+    let Some(root) = with_node("skipped-plans") else { return };
     fs::create_dir_all(root.join("saved/old")).unwrap();
     fs::create_dir(root.join("saved/empty")).unwrap();
     fs::write(root.join("saved/a.json"), SHORT_PLAN).unwrap();
     let commands = [
-        "test --sim --plan saved --junit j.xml",
+        "test --sim --plan saved --junit j.xml --bin ./node.py",
         "explore -w echo --seeds 1 --regressions saved --junit j.xml",
     ];
     for command in commands {
@@ -395,7 +394,7 @@ fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
         assert_has(&run_in(&root, commands[0], 0), end);
     }
 
-    let report = "test --sim --plan store/latest";
+    let report = "test --sim --plan store/latest --bin ./node.py";
     assert!(!run_in(&root, report, 0).contains(" skips "));
     fs::write(root.join("store/latest/edited.json"), SHORT_PLAN).unwrap();
     assert_has(&run_in(&root, report, 0), "skips edited.json\n");
@@ -606,20 +605,39 @@ fn a_grade_notes_a_conversation_that_checks_no_output() {
 }
 
 #[test]
-fn bin_with_a_program_of_the_project_notes_the_skipped_build() {
-    let Some(root) = with_node("skipped-build") else { return };
-    fs::write(root.join("messenger.toml"), "bin = 'node.py'\nbuild = 'false'").unwrap();
-    python(&root.join("other.py"), NODE).unwrap();
-    assert_has(&run_in(&root, TEST, 0), "--bin skips the build");
-    assert!(!run_in(&root, &TEST.replace("node.py", "other.py"), 0).contains("skips the build"));
+fn only_a_program_of_the_project_needs_its_build() {
+    let Some(root) = with_node("needed-build") else { return };
+    let project = root.join("project");
+    fs::create_dir(&project).unwrap();
+    fs::write(project.join("messenger.toml"), "bin = 'node.py'\nbuild = 'false'").unwrap();
+    python(&project.join("node.py"), NODE).unwrap();
+    assert_has(&run_in(&project, TEST, 255), "the build failed");
+    run_in(&project, &format!("{TEST} --no-project --strict"), 0);
+    run_in(&project, &format!("{} --strict", TEST.replace("./", "../")), 0);
+}
 
-    let below = root.join("below");
-    fs::create_dir(&below).unwrap();
-    let output = run_in(&below, &format!("{} --junit j.xml", TEST.replace("./", "../")), 0);
-    for text in [output, fs::read_to_string(below.join("j.xml")).unwrap()] {
-        assert_has(&text, "--bin skips the build");
+#[test]
+fn a_saved_plan_needs_its_program_and_can_pass_by_chance_in_real_time() {
+    let Some(root) = with_node("no-program") else { return };
+    run_in(&root, &format!("{EXPLORE} --shrink 1 -- wrong"), 1);
+    let name = fs::read_dir(root.join("saved")).unwrap().next().unwrap().unwrap().file_name();
+    let file = format!("saved/{}", name.display());
+    for command in [
+        "test --sim --plan saved",
+        &format!("test --sim --plan {file}"),
+        &format!("explore --seeds 1 --plan {file}"),
+        "explore --seeds 1 --plan store/latest",
+        "explore -w echo --seeds 1 --regressions saved",
+    ] {
+        assert_has(&run_in(&root, command, 254), "--bin is missing");
     }
-    assert!(!run_in(&below, &TEST.replace("./node", "../other"), 0).contains("skips the build"));
+
+    let plan = r#"{"workload": "echo", "nodes": 1, "rate": 50, "time_limit": "200ms"}"#;
+    fs::write(root.join(file), plan).unwrap();
+    let test = "test --plan saved --bin ./node.py";
+    assert_has(&run_in(&root, test, 0), "can pass by chance");
+    run_in(&root, &format!("{test} --strict"), 2);
+    run_in(&root, &format!("{test} --strict --sim"), 0);
 }
 
 #[test]
@@ -668,17 +686,18 @@ fn a_grade_notes_a_program_outside_its_submissions() {
 }
 
 #[test]
-fn merge_notes_the_summary_of_another_build() {
+fn merge_does_not_pass_shards_of_different_builds() {
     let Some(root) = with_node("builds") else { return };
-    let search = |shard: usize, file: &str| {
+    let search = |shard: usize, file: &str, status| {
         let words = format!("explore -w echo --nemesis none --seeds 1 --shard {shard}/2 --summary {file}");
         run_in(&root, &format!("{words} --bin env -- ./node.py"), 0);
-        run_in(&root, "merge .", if root.join("2.JSON").exists() { 0 } else { 2 })
+        run_in(&root, "merge .", status)
     };
-    search(1, "1.json");
-    assert!(!search(2, "2.JSON").contains("different builds"));
+    search(1, "1.json", 2);
+    search(2, "2.JSON", 0);
     python(&root.join("node.py"), &format!("{NODE}# changed")).unwrap();
-    assert_has(&search(2, "2.JSON"), "./1.json and ./2.JSON are results of different builds");
+    assert_has(&search(2, "2.JSON", 2), "./1.json and ./2.JSON are results of different builds");
+    search(1, "1.json", 0);
 }
 
 #[test]

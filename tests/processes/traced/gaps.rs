@@ -135,11 +135,11 @@ pub(super) fn assert_gap(root: &Path, command: &str, sentence: &str) {
 #[ignore = "slow"]
 fn each_gap_is_in_each_output_of_each_command() {
     let Some(root) = &prepare() else { return };
-    let (own, built) = ("the nodes are messenger's own", "--bin skips the build of messenger.toml");
+    let own = "the nodes are messenger's own";
     let idle = "the fault `partition` had no effect";
+    write(root, "messenger.toml", "");
     for (flags, program, sentence, has_search) in [
         (ECHO, "--sim", own, true),
-        (ECHO, BIN, built, true),
         (&format!("{ECHO} --concurrency 1"), BIN, "the test has fewer clients than nodes", true),
         (&format!("{ECHO} --fault pause_n0_at_9s"), BIN, "a fault is planned after the time limit", true),
         ("--plan plans", BIN, "--plan plans skips more/", true),
@@ -149,18 +149,13 @@ fn each_gap_is_in_each_output_of_each_command() {
         ("--plan deaf.json", BIN, "no operation of the plan succeeded", false),
         ("--plan saved/idle.json", BIN, idle, false),
     ] {
-        write(
-            root,
-            "messenger.toml",
-            if sentence == built { "bin = 'node.py'\nbuild = 'false'" } else { "" },
-        );
         assert_gap(root, &format!("test {flags} {program}"), sentence);
         if has_search {
             assert_gap(root, &format!("explore --seeds 1 {flags} {program}"), sentence);
         }
         write_suite(root, &format!("seeds = 1\ntest = \"{}\"", flags.replace('_', "' '")));
         assert_gap(root, &format!("grade suite.toml {program}"), sentence);
-        if ![own, built].contains(&sentence) {
+        if sentence != own {
             assert_gap(root, &format!("{CLASS} {program}"), sentence);
         }
     }

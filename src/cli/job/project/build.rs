@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, fs, io, thread};
@@ -39,14 +39,17 @@ pub(in crate::cli) struct Build {
     /// `-c`, or `-ec` for several lines.
     option: &'static str,
     script: String,
+    /// The folder of the project, unless it is the current one.
+    pub(in crate::cli::job) folder: Option<PathBuf>,
 }
 
 impl Build {
     /// Creates a build that stops at its first failed line.
-    pub(super) fn new(text: &str) -> Self {
+    pub(super) fn new(text: &str, folder: &Path) -> Self {
+        let folder = (folder != Path::new("")).then(|| folder.to_owned());
         let text = text.replace("\r\n", "\n").trim().to_owned();
         if !text.contains('\n') {
-            return Self { script: text.clone(), text, option: "-c" };
+            return Self { script: text.clone(), text, option: "-c", folder };
         }
 
         // `sh -e` goes on after `a && b` if `a` fails.
@@ -58,7 +61,7 @@ impl Build {
                 command.clear();
             }
         }
-        Self { text, option: "-ec", script: script + &command }
+        Self { text, option: "-ec", script: script + &command, folder }
     }
 
     /// Runs the build. If it fails, replaces the results in the files of `flags`.
@@ -90,6 +93,9 @@ impl Build {
         catch_signals()?;
         let mut shell = Command::new(SHELL);
         shell.args([self.option, &self.script]).stdin(Stdio::null()).stdout(io::stderr());
+        if let Some(folder) = &self.folder {
+            shell.current_dir(folder);
+        }
         // A signal can reach all commands of a group. But only this process's group can use its terminal, as `ssh` does.
         if File::open("/dev/tty").is_err() {
             shell.process_group(0);

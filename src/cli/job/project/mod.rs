@@ -6,10 +6,10 @@ mod build;
 mod file;
 pub(super) mod keys;
 mod last_task;
+mod named;
 mod place;
 mod programs;
 mod sim;
-mod sources;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,6 @@ pub(in crate::cli) use self::place::PROJECT_FILE;
 pub(in crate::cli) use self::programs::Programs;
 pub(super) use self::sim::fallback_note;
 use self::sim::{TimeKey, is_auto, is_sim};
-pub(in crate::cli) use self::sources::{SkippedBuild, Stale};
 use super::flags::{Flags, one_line};
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
@@ -48,7 +47,6 @@ pub(super) struct Project {
     pub(super) programs: Programs,
     /// Why the command can test another program or workload than the user expects.
     pub(super) warnings: Vec<String>,
-    pub(super) skipped_build: Option<SkippedBuild>,
     /// Whether a key applies.
     pub(super) is_used: bool,
     /// Whether the file alone selects the nodes, a workload program and the store, as it does for the next command.
@@ -74,11 +72,6 @@ impl Project {
         self.time.check()?;
         self.build.iter().try_for_each(|build| build.run(flags))?;
         self.programs.check()
-    }
-
-    /// Whether `--bin` has skipped the build of its program.
-    pub(super) fn stale_program(&self, flags: &Flags) -> Option<Stale> {
-        self.skipped_build.as_ref()?.check_flags(flags)
     }
 }
 
@@ -113,7 +106,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
-            return Ok(with_other_program(&given, &read().unwrap_or_default(), folder, typed));
+            return with_other_program(&given, &read().unwrap_or_default(), folder, typed);
         }
         if !place::is_trusted(folder, &given.flags, given.flag(BIN.key()).is_some())? {
             return unchanged();
@@ -124,10 +117,9 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     let mut entries = read()?;
     let all_keys = Some((program.clone(), entries.clone()));
     let followed = last_task::follow(&mut entries, &given)?;
-    let skipped_build = SkippedBuild::new(&entries, here, &given.flags);
+    let build = build_for(&given, &entries, here)?;
     let mut warnings = Vec::from_iter(ignored_workload(&entries, &given));
     let (words, entries) = add_keys(&mut given, entries, folder.as_deref())?;
-    let build = find(&entries, "build").map(Entry::text).transpose()?.map(Build::new);
     if let Ok(matches) = command.clone().try_get_matches_from(&words) {
         let flags = Flags::of(&command, &matches);
         match followed {
@@ -149,19 +141,23 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         && given.flags.workload_program().is_none();
     let time = TimeKey::of(&entries);
     let programs = Programs::read(&entries)?;
-    Ok((
-        words,
-        Project { folder, build, programs, warnings, skipped_build, is_used, selects_nodes, time, all_keys },
-    ))
+    Ok((words, Project { folder, build, programs, warnings, is_used, selects_nodes, time, all_keys }))
 }
 
-/// Returns the words of a command in a subfolder that names its own program. It uses only `store` and `strict`.
+/// Returns the build of the project in `folder`, if the command tests a program of that project.
+fn build_for(given: &Given<'_>, entries: &[Entry], folder: &Path) -> io::Result<Option<Build>> {
+    let is_due = given.leaves("build") || named::is_of_project(given, entries, folder);
+    let entry = find(entries, "build").filter(|_| is_due);
+    entry.map(|entry| Ok(Build::new(entry.text()?, folder))).transpose()
+}
+
+/// Returns the words of a command in a subfolder that names its own program. It uses only `store`, `strict` and `build`.
 fn with_other_program(
     given: &Given<'_>,
     entries: &[Entry],
     folder: &Path,
     typed: &[OsString],
-) -> (Vec<OsString>, Project) {
+) -> io::Result<(Vec<OsString>, Project)> {
     let mut words = typed.to_vec();
     if given.leaves(STORE.key())
         && place::is_own(folder)
@@ -172,7 +168,12 @@ fn with_other_program(
     if given.leaves(STRICT.key()) {
         words.splice(1..1, strict_word(entries));
     }
-    (words, Project { skipped_build: SkippedBuild::new(entries, folder, &given.flags), ..Project::default() })
+
+    let mut project = Project { build: build_for(given, entries, folder)?, ..Project::default() };
+    if !place::is_own(folder) && project.build.take().is_some() {
+        project.warnings.push(format!("the build does not run, because {}", place::distrust(folder)));
+    }
+    Ok((words, project))
 }
 
 fn strict_word(entries: &[Entry]) -> Option<OsString> {
@@ -212,7 +213,7 @@ fn namesake(entries: &[Entry], typed_in: &Path, folder: &Path) -> Option<String>
 
 /// Whether a project file would change a command with these flags in this folder.
 ///
-/// In a subfolder, a command with its own program gets only `store` and `strict`, which matter if the user `has_ignored` the file.
+/// In a subfolder, a command with its own program gets only `store`, `strict` and `build`, which matter if the user `has_ignored` the file.
 pub(super) fn could_apply(folder: &Path, flags: &Flags, has_ignored: bool) -> bool {
     place::has_file(folder) || ((has_ignored || !selects_program(flags)) && place::above(folder).is_some())
 }

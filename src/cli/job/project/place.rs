@@ -52,15 +52,19 @@ pub(super) fn is_trusted(folder: &Path, flags: &Flags, tests_nodes: bool) -> io:
     if is_own(folder) {
         return Ok(true);
     }
-    let file = folder.join(PROJECT_FILE);
 
-    let problem =
-        format!("{} belongs to another user: to use it, run the command in its folder", file.display());
+    let problem = distrust(folder);
     if tests_nodes && !flags.has(WORKLOAD) {
         return Err(invalid(format!("{problem}; to test messenger's own node, pass --no-project")));
     }
     print_note(&problem);
     Ok(false)
+}
+
+/// Says why the file of a folder is not [the user's](is_own).
+pub(super) fn distrust(folder: &Path) -> String {
+    let file = folder.join(PROJECT_FILE);
+    format!("{} belongs to another user: to use it, run the command in its folder", file.display())
 }
 
 /// Makes a folder the current one. The paths in `flags` keep their meaning.

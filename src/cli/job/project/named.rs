@@ -1,0 +1,43 @@
+//! Whether `--bin` names a program that the build of a project can write.
+
+use std::env;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use super::file::{Entry, find};
+use super::keys::Given;
+use super::place;
+use crate::cli::job::options::program;
+use crate::workbench::text::flag::{BIN, NODE_ARGS, POSITIONAL, SUBMISSIONS};
+
+/// Whether the program of `--bin`, or a file among its arguments, belongs to the project in `folder`.
+///
+/// Only the build determines which files it writes. So each file counts that is in the project, or beside a file of the
+/// keys `bin` and `args`.
+pub(super) fn is_of_project(given: &Given<'_>, entries: &[Entry], folder: &Path) -> bool {
+    let Some(bin) = given.flags.value(BIN).filter(|_| !given.flags.has(SUBMISSIONS)) else { return false };
+    let keys = [BIN.key(), "args"].into_iter().filter_map(|key| find(entries, key)).flat_map(Entry::words);
+    let keys: Vec<&Path> = keys.map(Path::new).collect();
+    let beside_keys = keys.iter().filter_map(|key| Some(folder.join(key.parent()?)));
+    let folders: Vec<_> = beside_keys.chain([folder.to_owned()]).collect();
+    let is_inside = |file: &Path| folders.iter().any(|folder| place::contains(folder, file));
+
+    // The positional argument of `grade` is its suite.
+    let is_grade = given.command.get_name() == "grade";
+    let args = given.flags.iter().filter(|flag| flag.is(NODE_ARGS) || (flag.is(POSITIONAL) && !is_grade));
+    let args = args.filter_map(|arg| arg.value.as_deref()).map(Path::new);
+    let files = args.filter(|arg| arg.exists() || keys.contains(arg)).map(Path::to_owned);
+
+    // A build such as `go install` writes a program on `PATH`.
+    keys.first() == Some(&Path::new(bin))
+        || files
+            .chain([file_of(bin)])
+            .any(|file| is_inside(&file) || file.canonicalize().is_ok_and(|target| is_inside(&target)))
+}
+
+/// Returns the file that `--bin` runs. It need not exist.
+fn file_of(bin: &OsStr) -> PathBuf {
+    let file = program(bin.into());
+    let folders = env::var_os("PATH").filter(|_| file.components().count() == 1).unwrap_or_default();
+    env::split_paths(&folders).map(|folder| folder.join(&file)).find(|path| path.is_file()).unwrap_or(file)
+}
