@@ -8,6 +8,7 @@ use fastrand::Rng;
 
 use super::disk::Disk;
 use super::files::shared_memory::SharedMemory;
+use super::files::stray::StrayFiles;
 use super::ptrace::memory::MICROSECOND;
 use super::time::boot::Boot;
 use crate::time::Instant;
@@ -26,6 +27,7 @@ pub(crate) struct Faults {
     pub(super) has_mapped_file: bool,
     pub(super) boot: Boot,
     pub(super) shared_memory: SharedMemory,
+    pub(crate) stray_files: StrayFiles,
     /// The random numbers of faults are apart from the node's, so a fault changes none of these.
     rng: Rng,
     /// Whether the test has stalls.
@@ -76,6 +78,7 @@ impl Faults {
     pub(crate) fn lose_power(&mut self, loss: Loss, now: Instant) -> Option<DiskEffect> {
         self.boot = self.boot.next(now.as_micros() * MICROSECOND);
         self.shared_memory = SharedMemory::default();
+        self.stray_files.lose_power();
         Some(self.disk.as_mut()?.lose_power(loss, &mut self.rng))
     }
 

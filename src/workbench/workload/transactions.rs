@@ -312,7 +312,7 @@ impl Finding for IsolationResults {
     }
 
     fn unknown_cause(&self) -> UnknownCause {
-        UnknownCause::undecided_if(!self.undecided.is_empty())
+        UnknownCause::undecided_if(self.is_undecided())
     }
 
     fn explain(&self) -> Vec<String> {

@@ -23,6 +23,12 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
+    /// Whether several nodes in real time had sockets with an address.
+    pub(crate) has_listening_nodes: bool,
+    /// Whether a node in real time had a connection to a program outside the test.
+    pub(crate) has_outside_connection: bool,
+    /// The first node that has read a file outside its data folder which it wrote before a power loss, and that file.
+    pub(crate) stray_state: Option<(usize, PathBuf)>,
     /// Whether a node has used TCP or UDP in virtual time.
     pub(crate) uses_sockets: bool,
     /// The nodes that were seen with TCP or UDP sockets while their response to `init` was late.
@@ -31,6 +37,8 @@ pub(crate) struct Waits {
     pub(crate) reaches_machine: bool,
     /// The addresses and protocols of the programs outside the test that nodes have reached.
     pub(crate) outside_peers: Vec<String>,
+    /// The names of the files that nodes change, and have read with contents from before the test.
+    pub(crate) read_leftovers: Option<String>,
     /// The note that localhost has led to another node.
     pub(crate) crossing: Option<String>,
     /// What nodes have changed outside their data folders under a name with a process id.
@@ -39,6 +47,20 @@ pub(crate) struct Waits {
     pub(crate) flood: Option<Failure>,
     /// The latest stalls of a test in real time, in the order of their ends.
     pub(crate) stalls: VecDeque<Stall>,
+}
+
+/// What the open sockets of the nodes show at one moment.
+#[cfg(unix)]
+#[derive(Clone, Copy, Debug)]
+#[allow(dead_code, reason = "only Linux shows the sockets")]
+pub(crate) enum Contact {
+    None,
+    /// Several nodes have a socket with an address, and none has a connection.
+    Listening,
+    /// A node has a TCP or UDP connection to another node.
+    Connected,
+    /// All connections lead to programs outside the test.
+    Outside,
 }
 
 /// Seconds in which the machine did not run a node, or the workbench. No fault of the test is their cause.

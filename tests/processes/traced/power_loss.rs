@@ -242,8 +242,7 @@ fn fallocate_and_syncfs_can_fail() {
 fn changes_outside_the_data_folder_are_no_writes_and_lose_nothing() {
     let fault = "power-loss n0 after 0 writes at 0.5s for 1.5s".to_owned();
     let Some(tested) = Tested::run("elsewhere", &[fault]) else { return };
-    tested.assert_valid();
-    assert!(tested.stdout.contains("the data folders (MESSENGER_DATA) were empty"), "{}", tested.stdout);
+    assert!(tested.stdout.contains("bypassed fault: after a power loss, n0 read"), "{}", tested.stdout);
     assert!(
         tested.log().len() + 1
             >= Tested::run("elsewhere", &["kill n0 at 2s for 1ms".to_owned()]).unwrap().log().len()

@@ -197,15 +197,16 @@ fn the_summary_has_the_effect_of_each_kind_of_fault() {
 
 #[test]
 #[ignore = "slow"]
-fn a_note_says_if_partitions_do_not_reach_sockets() {
+fn a_partition_that_a_connection_bypasses_is_no_pass() {
     let Some(python) = interpreter() else { return };
     for time in [&["--sim"][..], &[]] {
-        for (option, is_noted) in [("other", time.is_empty()), ("itself", false)] {
+        for (option, is_bypassed) in [("other", time.is_empty()), ("itself", false)] {
             let options =
                 ["-w", "echo", "--node-count", "2", "--time-limit", "3", "--fault", "partition n0|n1 at 2s"];
             let args = [&options, time, &["--bin", python, "--", NODE, "connected", option]].concat();
             let (status, summary) = outcome(&test(&folder("sockets"), &args));
-            assert_eq!((status, summary.contains("by sockets")), (Some(0), is_noted), "{args:?}: {summary}");
+            let expected = (Some(if is_bypassed { 2 } else { 0 }), is_bypassed);
+            assert_eq!((status, summary.contains("by sockets")), expected, "{args:?}: {summary}");
         }
     }
 }

@@ -20,13 +20,26 @@ struct Omission {
     unseen: u32,
     /// The version that the reader got in place of `unseen`.
     instead: u32,
+    /// Whether that read followed a read of the writer.
+    is_late: bool,
 }
 
 /// Records one fractured read of each transaction that has one.
 pub(super) fn note(versions: &Versions<'_>, notes: &mut Notes) {
+    note_among(versions, |_| true, notes);
+}
+
+/// Whether a transaction missed a write of a transaction from which it had already read.
+pub(super) fn has_late_omission(versions: &Versions<'_>) -> bool {
+    let mut notes = Notes::default();
+    note_among(versions, |omission| omission.is_late, &mut notes);
+    !notes.by_anomaly.is_empty()
+}
+
+fn note_among(versions: &Versions<'_>, counts: fn(&Omission) -> bool, notes: &mut Notes) {
     let history = versions.history;
     let omissions: Vec<_> =
-        history.successful().flat_map(|(reader, _)| omissions_of(versions, reader)).collect();
+        history.successful().flat_map(|(reader, _)| omissions_of(versions, reader)).filter(counts).collect();
     // The transaction that has to follow the writer. Nothing precedes an initial value, or an element that a list lacks.
     let later = |omission: &Omission| versions.writer(omission.instead).filter(|_| !history.has_lists);
 
@@ -58,7 +71,7 @@ pub(super) fn note(versions: &Versions<'_>, notes: &mut Notes) {
 /// Returns the writes that a transaction did not read, although it read their keys and another write of their transactions.
 fn omissions_of(versions: &Versions<'_>, reader: u32) -> Vec<Omission> {
     let history = versions.history;
-    let mut reads = BTreeMap::<u32, Vec<(BTreeSet<u32>, u32)>>::new();
+    let mut reads = BTreeMap::<u32, Vec<(BTreeSet<u32>, u32, usize)>>::new();
     let mut sources = BTreeMap::new();
     for op in history.ops_of(reader) {
         let (Some(elements), key) = (history.elements(op), history.ops[op].key) else { continue };
@@ -66,26 +79,35 @@ fn omissions_of(versions: &Versions<'_>, reader: u32) -> Vec<Omission> {
         let source = |version: u32| versions.writer(version).filter(|&writer| writer != reader);
         // A read of an own or an uncommitted value of a register shows no order.
         if history.has_lists || elements.is_empty() || source(newest).is_some() {
-            reads.entry(key).or_default().push((elements.iter().copied().collect(), newest));
+            reads.entry(key).or_default().push((elements.iter().copied().collect(), newest, op));
         }
-        sources.extend(elements.iter().filter_map(|&element| Some((source(element)?, element))));
+        for (writer, element) in elements.iter().filter_map(|&element| Some((source(element)?, element))) {
+            sources.entry(writer).or_insert((element, op)).0 = element;
+        }
     }
 
     let mut omissions = Vec::new();
-    for (writer, seen) in sources {
+    for (writer, (seen, first_read)) in sources {
         for op in &history.ops[history.ops_of(writer)] {
             let Action::Write(unseen) = op.action else { continue };
             let of_key =
                 reads.get(&op.key).filter(|_| versions.writer(unseen).is_some()).into_iter().flatten();
-            let lacking = of_key.filter(|(elements, _)| !elements.contains(&unseen));
-            omissions.extend(lacking.map(|&(_, instead)| Omission { reader, writer, seen, unseen, instead }));
+            let lacking = of_key.filter(|(elements, ..)| !elements.contains(&unseen));
+            omissions.extend(lacking.map(|&(_, instead, read)| Omission {
+                reader,
+                writer,
+                seen,
+                unseen,
+                instead,
+                is_late: read > first_read,
+            }));
         }
     }
     omissions
 }
 
 fn describe(versions: &Versions<'_>, omission: &Omission, needs_other_reads: bool) -> String {
-    let Omission { reader, writer, seen, unseen, instead } = *omission;
+    let Omission { reader, writer, seen, unseen, instead, .. } = *omission;
     let [reader, writer] = [reader, writer].map(|transaction| versions.history.client_and_time(transaction));
     let [seen_key, unseen_key] = [seen, unseen].map(|version| versions.key_name(version));
     let [seen, unseen, instead] = [seen, unseen, instead].map(|version| versions.value(version));

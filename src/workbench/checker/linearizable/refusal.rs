@@ -10,9 +10,6 @@ use super::search::Search;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Names;
 
-/// Steps that a search gets for each operation in addition to its limit, so that a long history is checked too.
-const STEPS_PER_OPERATION: u64 = 50;
-
 /// A refusal that fits into no order of the other operations and the earlier refusals.
 #[derive(Debug)]
 pub(crate) struct Contradiction {
@@ -21,34 +18,29 @@ pub(crate) struct Contradiction {
     evidence: Option<RegisterOperation>,
 }
 
-/// The search of this key has reached its limit, and no other key has a contradiction.
+/// The search of this key has reached its limit, and no earlier key has a contradiction.
 #[derive(Debug)]
 pub(crate) struct UncheckedKey(pub(crate) i64);
 
 /// Returns a wrong refusal of a history that is linearizable without its refusals.
 ///
 /// Each refusal is a failed operation. A cas states that the value is not `from`, which is also true of a key without a
-/// value. A read states its value. The keys share `steps`.
+/// value. A read states its value. `steps` limits each search.
 pub(crate) fn find(
     initial: Option<i64>,
     operations: &[RegisterOperation],
     refusals: &[RegisterOperation],
     steps: u64,
 ) -> Result<Option<Contradiction>, UncheckedKey> {
-    let total = (operations.len() + refusals.len()) as u64;
     let mut keys = by_key(operations);
-    let mut result = Ok(None);
     for (key, mut refusals) in by_key(refusals) {
         let operations = keys.remove(&key).unwrap_or_default();
-        let steps = (steps / total + STEPS_PER_OPERATION) * (operations.len() + refusals.len()) as u64;
         refusals.sort_by_key(|refusal| refusal.completed());
-        match find_in_key(initial, &operations, &refusals, steps) {
-            Ok(None) => {}
-            Ok(found) => return Ok(found),
-            Err(unchecked) => result = Err(unchecked),
+        if let Some(found) = find_in_key(initial, &operations, &refusals, steps)? {
+            return Ok(Some(found));
         }
     }
-    result
+    Ok(None)
 }
 
 /// `refusals` are in the order of their responses.

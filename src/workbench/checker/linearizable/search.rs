@@ -112,9 +112,6 @@ impl<M: Model> Search<M> {
         steps: u64,
     ) -> Self {
         successful.sort_by_key(|&operation| M::interval(operation).completed);
-        let mut by_request: Vec<_> = (0..successful.len()).collect();
-        by_request.sort_by_key(|&choice| M::interval(successful[choice]).invoked);
-
         let mut latest = Latest::default();
         let previous = successful.iter().enumerate().map(|(choice, &operation)| {
             let (client, interval) = (model.client(operation), M::interval(operation));
@@ -122,8 +119,10 @@ impl<M: Model> Search<M> {
             latest.insert(client, choice, interval);
             previous
         });
+        let previous: Vec<_> = previous.collect();
+        let by_request = by_request::<M>(&successful, &previous);
         Self {
-            previous: previous.collect(),
+            previous,
             latest,
             model,
             remaining: Ring::new(&by_request),
@@ -316,6 +315,29 @@ impl<M: Model> Search<M> {
         self.spend_steps(compared);
         true
     }
+}
+
+/// Returns the numbers of the operations in the order of their requests.
+///
+/// The requests of a client with one time are spread evenly over that time, so the search lets no client run ahead.
+fn by_request<M: Model>(operations: &[M::Operation], previous: &[Option<usize>]) -> Vec<usize> {
+    let invoked = |choice: usize| M::interval(operations[choice]).invoked;
+    let simultaneous = |choice: usize| previous[choice].filter(|&other| invoked(other) == invoked(choice));
+
+    let mut ranks = vec![0_u64; operations.len()];
+    for choice in 0..operations.len() {
+        ranks[choice] = simultaneous(choice).map_or(0, |other| ranks[other] + 1);
+    }
+    let mut last_ranks = ranks.clone();
+    for choice in (0..operations.len()).rev() {
+        if let Some(other) = simultaneous(choice) {
+            last_ranks[other] = last_ranks[choice];
+        }
+    }
+
+    let mut choices: Vec<_> = (0..operations.len()).collect();
+    choices.sort_by_key(|&choice| (invoked(choice), (ranks[choice] << u32::BITS) / (last_ranks[choice] + 1)));
+    choices
 }
 
 /// The bit of a successful operation in its word.

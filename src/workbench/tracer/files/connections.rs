@@ -13,6 +13,7 @@ use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{may_use_ip, socket_inode, socket_inodes};
 use crate::workbench::tracer::sockets::{Sockets, sockaddr};
+use crate::workbench::world::waits::Contact;
 
 /// Maximum number of connections that are kept for a node. The oldest is dropped first.
 const CONNECTIONS_MAX: usize = 256;
@@ -166,14 +167,8 @@ pub(super) struct OwnAddresses {
 
 impl OwnAddresses {
     pub(crate) fn read(processes: &BTreeSet<Pid>) -> Self {
-        let inodes: BTreeSet<u64> = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
-        let namespace = |process: Pid| (fs::read_link(format!("/proc/{process}/ns/net")).ok(), process);
-        let namespaces = processes.iter().copied().map(namespace).collect::<BTreeMap<_, _>>();
-        let tables = Tables { processes: namespaces.into_values().collect(), inodes };
-
-        let ports = tables.ports(LOCAL_ADDRESS);
-        let paths = tables.column("unix", Columns { inode: 6, address: 7 });
-        Self { tables, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
+        let tables = Tables::of(processes);
+        Self { ports: tables.ports(LOCAL_ADDRESS), names: tables.names(), tables }
     }
 
     pub(crate) fn contains(&self, address: &Address) -> bool {
@@ -189,16 +184,27 @@ pub(crate) fn uses_ip(processes: &[i32]) -> bool {
     processes.iter().any(|&process| may_use_ip(Pid::from_raw(process)))
 }
 
-/// Whether a process of one node has an open TCP or UDP connection to another node. Each node is a list of process ids.
-pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
-    let read =
-        |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
-    // Each read of a table of TCP takes milliseconds.
-    let nodes: Vec<_> = nodes.iter().filter(|processes| uses_ip(processes)).map(read).collect();
-    nodes.iter().any(|node| {
-        let peers = node.tables.ports(REMOTE_ADDRESS);
-        peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))
-    })
+/// Returns what the open sockets of the nodes show. Each node is a list of process ids.
+pub(crate) fn contact(nodes: &[Vec<i32>]) -> Contact {
+    let read = |processes: &Vec<i32>| {
+        let tables = Tables::of(&processes.iter().copied().map(Pid::from_raw).collect());
+        // Each read of a table of TCP takes milliseconds.
+        let has_ports = uses_ip(processes);
+        let [own, mut peers] = [LOCAL_ADDRESS, REMOTE_ADDRESS]
+            .map(|column| if has_ports { tables.ports(column) } else { BTreeSet::new() });
+        peers.retain(|port| *port != 0 && !own.contains(port));
+        (!own.is_empty() || !tables.names().is_empty()).then_some((own, peers))
+    };
+    let nodes: Vec<_> = nodes.iter().filter_map(read).collect();
+
+    let mut peers = nodes.iter().flat_map(|(_, peers)| peers).peekable();
+    if peers.peek().is_none() {
+        if nodes.len() > 1 { Contact::Listening } else { Contact::None }
+    } else if peers.any(|port| nodes.iter().any(|(own, _)| own.contains(port))) {
+        Contact::Connected
+    } else {
+        Contact::Outside
+    }
 }
 
 /// Whether a program of the machine has a UDP socket that takes the datagrams of any sender at an address.
@@ -235,6 +241,19 @@ struct Columns {
 }
 
 impl Tables {
+    fn of(processes: &BTreeSet<Pid>) -> Self {
+        let inodes = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
+        let namespace = |process: Pid| (fs::read_link(format!("/proc/{process}/ns/net")).ok(), process);
+        let namespaces = processes.iter().copied().map(namespace).collect::<BTreeMap<_, _>>();
+        Self { processes: namespaces.into_values().collect(), inodes }
+    }
+
+    /// Returns the last components of the paths of the Unix sockets.
+    fn names(&self) -> BTreeSet<String> {
+        let paths = self.column("unix", Columns { inode: 6, address: 7 });
+        paths.iter().filter(|path| !path.is_empty()).map(|path| last_component(path).to_owned()).collect()
+    }
+
     /// Returns the ports of the sockets in one of the columns.
     fn ports(&self, address: usize) -> BTreeSet<u16> {
         let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();

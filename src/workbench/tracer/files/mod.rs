@@ -9,4 +9,5 @@ mod outside;
 pub(super) mod paths;
 pub(super) mod pipes;
 pub(super) mod shared_memory;
+pub(super) mod stray;
 pub(super) mod times;

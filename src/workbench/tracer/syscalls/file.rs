@@ -53,28 +53,43 @@ fn full_name(path: &Path) -> Option<PathBuf> {
 }
 
 impl Node {
-    /// Examines the files that a call is about to open for a change, or to rename. Afterwards their age is lost.
+    /// Examines the files that a call is about to open or rename. After a change, their age is lost.
     pub(super) fn note_leftovers(&mut self, index: usize, call: &Call) {
+        const REPLACED: i32 = libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC;
+        const MOVED: i32 = libc::O_WRONLY | libc::O_CREAT;
+
         let tid = self.threads[index].tid;
         let paths: &[_] = match (call.number(), call.args()) {
-            (arch::SYS_CREAT, [path, ..]) => &[(AT_FDCWD, path)],
-            (arch::SYS_OPEN, [path, ..]) if may_change(call) => &[(AT_FDCWD, path)],
-            (libc::SYS_openat, [folder, path, ..]) if may_change(call) => &[(int(folder), path)],
-            (arch::SYS_RENAME, [old, new, ..]) => &[(AT_FDCWD, old), (AT_FDCWD, new)],
+            (arch::SYS_CREAT, [path, ..]) => &[(AT_FDCWD, path, REPLACED)],
+            (arch::SYS_OPEN, [path, flags, ..]) => &[(AT_FDCWD, path, int(flags))],
+            (libc::SYS_openat, [folder, path, flags, ..]) => &[(int(folder), path, int(flags))],
+            (arch::SYS_RENAME, [old, new, ..]) => &[(AT_FDCWD, old, MOVED), (AT_FDCWD, new, REPLACED)],
             (arch::SYS_RENAMEAT | libc::SYS_renameat2, [old_folder, old, new_folder, new, ..]) => {
-                &[(int(old_folder), old), (int(new_folder), new)]
+                &[(int(old_folder), old, MOVED), (int(new_folder), new, REPLACED)]
             }
             _ => &[],
         };
-        for &(folder, path) in paths {
+        for &(folder, path, flags) in paths {
             let path = paths::resolve(tid, folder, path);
             self.threads[index].progress.missing_path = match fs::metadata(&path) {
                 Ok(file) => {
-                    self.note_if_left(&path, &file);
+                    self.note_access(&path, &file, flags);
                     None
                 }
                 Err(error) => (error.kind() == ErrorKind::NotFound).then_some(path),
             };
+        }
+    }
+
+    /// `flags` are those of `open`.
+    fn note_access(&self, path: &Path, file: &Metadata, flags: i32) {
+        if flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_WRONLY | libc::O_RDWR) != 0 {
+            self.note_if_left(path, file);
+        }
+        if flags & libc::O_TRUNC != 0 {
+            self.leftovers.discard_contents(file);
+        } else if flags & libc::O_WRONLY == 0 {
+            self.leftovers.note_read(file);
         }
     }
 
@@ -85,7 +100,42 @@ impl Node {
             && !is_harmless(&path)
             && (self.effort.has_started || !self.file_times.is_built(&path, file))
         {
-            self.leftovers.insert(path);
+            self.leftovers.insert(path, file);
+        }
+    }
+
+    /// Notes a read or a write of a file outside the data folder, in a test with power losses.
+    pub(super) fn note_stray_file(&mut self, index: usize, call: &Call) {
+        let is_write = match call.number() {
+            libc::SYS_write
+            | libc::SYS_writev
+            | libc::SYS_pwrite64
+            | libc::SYS_pwritev
+            | libc::SYS_pwritev2 => true,
+            libc::SYS_read | libc::SYS_readv | libc::SYS_pread64 | libc::SYS_preadv | libc::SYS_preadv2 => {
+                false
+            }
+            _ => return,
+        };
+        let can_matter =
+            if is_write { self.effort.has_started } else { self.faults.stray_files.has_survivors() };
+        let (tid, fd) = (self.threads[index].tid, int(call.args()[0]));
+        if self.faults.disk.is_none() || !can_matter || fd <= libc::STDERR_FILENO {
+            return;
+        }
+
+        let path = file_name(tid, fd);
+        if !path.is_absolute()
+            || self.faults.is_in_folder(&path)
+            || is_harmless(&path)
+            || path.starts_with("/proc")
+        {
+            return;
+        }
+        match fs::metadata(paths::of_descriptor(tid, fd)) {
+            Ok(file) if file.is_file() && is_write => self.faults.stray_files.note_write(&file),
+            Ok(file) => self.faults.stray_files.note_read(&file, path),
+            Err(_) => {}
         }
     }
 

@@ -21,8 +21,8 @@ const LISTED_MAX: usize = 5;
 /// Maximum number of groups of errors. Further errors are only counted.
 const GROUPS_MAX: usize = 1_000;
 
-const UNCHECKED_TIES: &str = "a client's operations with equal times count as concurrent, because the search for their \
-    order reached its limit: record more precise times";
+const UNCHECKED_TIES: &str =
+    "a client's operations have equal times, which makes the search for their order long: record more precise times";
 
 impl Judgement {
     /// Checks all histories of a file. Returns the index of the first one with the worst verdict, and its judgement.
@@ -54,14 +54,14 @@ impl Judgement {
         (index, worst)
     }
 
-    /// Checks a history with its [`Ties`] in order. If that check reaches a limit, the times alone decide.
+    /// Checks a history with its [`Ties`] in order. If that check reaches a limit, the times alone can prove an anomaly.
     fn with_ties(history: &mut [Invocation], check: impl Fn(&[Invocation]) -> Self) -> Self {
         if Ties::needed_by(history) == Ties::Concurrent {
             return check(history);
         }
 
         Ties::Ordered.set(history);
-        let ordered = check(history);
+        let mut ordered = check(history);
         if ordered.finding.verdict() != Verdict::Unknown
             || ordered.finding.unknown_cause() != UnknownCause::Undecided
         {
@@ -69,11 +69,12 @@ impl Judgement {
         }
 
         Ties::Concurrent.set(history);
-        let mut judgement = check(history);
-        if judgement.verdict == Verdict::Valid {
-            judgement.notes.push(UNCHECKED_TIES.to_owned());
+        let by_times = check(history);
+        if by_times.verdict == Verdict::Invalid {
+            return by_times;
         }
-        judgement
+        ordered.notes.push(UNCHECKED_TIES.to_owned());
+        ordered
     }
 }
 

@@ -301,11 +301,29 @@ fn a_shared_log_with_many_ties_is_valid_without_a_note() {
 }
 
 /// The logs of the clients follow each other, so the lines do not show the order in a millisecond.
-#[test]
-#[ignore = "slow"]
-fn if_only_the_order_of_ties_reaches_a_limit_the_history_is_valid_with_a_note() {
+fn joined_logs() -> Vec<Entry> {
     let mut entries = busy_register(10, 300);
     entries.sort_by_key(|(start, entry)| (entry.client, *start));
-    let judgement = check("lin-kv", &entries.into_iter().map(|(_, entry)| entry).collect::<Vec<_>>(), true);
-    assert_eq!((judgement.verdict, judgement.notes), (Verdict::Valid, vec![UNCHECKED_TIES.to_owned()]));
+    entries.into_iter().map(|(_, entry)| entry).collect()
+}
+
+#[test]
+fn joined_logs_with_many_ties_are_valid() {
+    let judgement = check("lin-kv", &joined_logs(), true);
+    assert_eq!((judgement.verdict, judgement.notes), (Verdict::Valid, Vec::new()));
+}
+
+#[test]
+#[ignore = "slow"]
+fn many_ties_hide_no_later_stale_read() {
+    let entry =
+        |client, (f, value)| Entry { client, times: [99, 99], kind: "ok", f, value: json!([0, value]) };
+    let mut entries = joined_logs();
+    entries.extend([("write", 8), ("write", 9), ("read", 8)].map(|operation| entry(0, operation)));
+    assert_eq!(check("lin-kv", &entries, true).verdict, Verdict::Invalid);
+
+    // With a concurrent operation, the writes begin no phase.
+    entries.push(entry(1, ("read", 9)));
+    let judgement = check("lin-kv", &entries, true);
+    assert_eq!((judgement.verdict, judgement.notes), (Verdict::Unknown, vec![UNCHECKED_TIES.to_owned()]));
 }

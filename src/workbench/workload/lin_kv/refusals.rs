@@ -1,21 +1,16 @@
-//! Errors 20 and 22, which state something about a key. Maelstrom ignores them, so they change no verdict.
+//! Errors 20 and 22, which state something about a key. Maelstrom ignores them, so a wrong one is a gap, not an anomaly.
 
+use super::STEPS_MAX;
 use super::operations::{operations_and_initial, register_operation};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::linearizable::{Action, RegisterOperation, refusal};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
 
-/// Maximum steps of the searches of all keys. It is low, because each valid test has this check.
-const STEPS_MAX: u64 = 5_000_000;
-
-/// The start of the note that the check has reached its limit.
-pub(crate) const UNCHECKED_REFUSALS: &str = "errors 20 and 22 are not fully checked";
-
 /// Describes a refusal that contradicts the other results of a linearizable history.
 ///
 /// # Errors
-/// The note that the check has reached its limit.
+/// The sentence that the check has reached its limit.
 pub(crate) fn wrong_refusal(
     history: &[Invocation],
     settings: &Settings,
@@ -33,9 +28,11 @@ pub(crate) fn wrong_refusal(
     }
     match refusal::find(initial, &operations, &refusals, STEPS_MAX) {
         Ok(found) => Ok(found.map(|contradiction| contradiction.explain(names))),
-        Err(refusal::UncheckedKey(key)) => {
-            Err(format!("{UNCHECKED_REFUSALS} for key {}: the check reached its limit", names.value(key)))
-        }
+        Err(refusal::UncheckedKey(key)) => Err(format!(
+            "the check of errors 20 and 22 for key {} reached its limit, which can hide a wrong refusal; use fewer \
+             clients or a lower rate",
+            names.value(key)
+        )),
     }
 }
 

@@ -1,0 +1,101 @@
+//! Looks for violations of the models that are [checked in part](Model::is_checked_in_part).
+//!
+//! Such a model forbids only some cycles of a class, and Elle reports none of them. So a history with such a cycle is unknown.
+//! The shapes of the cycles follow Adya (1999), and Cerone, Gotsman and Yang (2017).
+
+use super::fractured;
+use super::versions::Versions;
+use crate::workbench::checker::graph::search::{self, Weight};
+use crate::workbench::checker::graph::{Edge, Graph, kind};
+use crate::workbench::checker::models::{Class, Model};
+use crate::workbench::checker::transactions::{Action, number};
+
+/// Whether a history without a forbidden anomaly has a cycle that can violate the model.
+pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
+    let history = versions.history;
+    let is_read_only = |vertex: u32| {
+        vertex < number(history.len())
+            && !history.ops[history.ops_of(vertex)].iter().any(|op| matches!(op.action, Action::Write(_)))
+    };
+    match model {
+        Model::MonotonicView | Model::MonotonicSnapshotRead | Model::MonotonicAtomicView => {
+            fractured::has_late_omission(versions)
+        }
+        Model::CausalCerone => has_cycle(&with_misses_after_reads(versions), Class::GSingle),
+        Model::Prefix => has_cycle(&with_misses_after_reads(versions), Class::G2),
+        Model::CursorStability | Model::UpdateAtomic => {
+            has_cycle(&with_edges(versions, |edge| edge.label != kind::WR), Class::GSingle)
+        }
+        Model::ParallelSnapshotIsolation => has_cycle(&with_edges(versions, |_| true), Class::GSingle),
+        Model::UpdateSerializable => {
+            has_cycle(&with_edges(versions, |edge| !is_read_only(edge.from)), Class::G2)
+        }
+        _ => false,
+    }
+}
+
+/// Returns the graph of some dependencies.
+fn with_edges(versions: &Versions<'_>, is_kept: impl Fn(&Edge) -> bool) -> Graph {
+    let (mut edges, vertices) = versions.dependencies();
+    edges.retain(is_kept);
+    Graph::new(vertices, number(versions.history.len()), &edges)
+}
+
+/// Returns a graph in which an anti-dependency can only follow a read of a write.
+///
+/// Vertex `v` becomes `2v + 1` after such a read, and `2v` after another edge.
+fn with_misses_after_reads(versions: &Versions<'_>) -> Graph {
+    let (edges, vertices) = versions.dependencies();
+    let mut doubled = Vec::with_capacity(2 * edges.len());
+    for Edge { from, to, label } in edges {
+        let to = 2 * to + u32::from(label == kind::WR);
+        doubled.push(Edge::new(2 * from + 1, to, label));
+        if label != kind::RW {
+            doubled.push(Edge::new(2 * from, to, label));
+        }
+    }
+    Graph::new(2 * vertices, 2 * number(versions.history.len()), &doubled)
+}
+
+/// Whether a graph has a cycle of this class or a graver one, or the search for it reaches its limit.
+fn has_cycle(graph: &Graph, class_max: Class) -> bool {
+    let found = search::search(graph, &[], &|_| Weight::default(), search::BUDGET);
+    let shown = found.cycles.iter().map(|cycle| cycle.class);
+    let unshown = found.unshown.iter().map(|component| component.class);
+    shown
+        .chain(unshown)
+        .chain(found.undecided.iter().map(|&(class, _)| class))
+        .any(|class| class <= class_max)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::transactions::Transactions;
+    use crate::workbench::checker::{Verdict, list_append};
+
+    #[test]
+    fn only_the_models_that_can_forbid_a_cycle_are_unknown() {
+        let long_fork = ["w 1 1", "w 2 1", "r 1 1, r 2", "r 1, r 2 1"];
+        let write_skew = ["r 1, w 2 1", "r 2, w 1 1", "r 1 1, r 2 1"];
+        let missed_cause = ["w 1 1", "r 1 1, w 2 1", "r 1, r 2 1", "r 1 1"];
+        let missed_rival = ["w 1 1, w 2 1", "r 1, w 2 2", "r 1 1, r 2 1 2"];
+        let early_miss = ["w 1 1, w 2 1", "r 1, r 2 1", "r 1 1"];
+        let late_miss = ["w 1 1, w 2 1", "r 2 1, r 1", "r 1 1"];
+        for (history, expected) in [
+            (&long_fork[..], "prefix"),
+            (&write_skew, "update-serializable"),
+            (&missed_cause, "causal-cerone prefix parallel-snapshot-isolation"),
+            (&missed_rival, "cursor-stability update-atomic parallel-snapshot-isolation"),
+            (&early_miss, ""),
+            (&late_miss, "monotonic-view monotonic-snapshot-read monotonic-atomic-view"),
+        ] {
+            let is_unknown = |&model: &Model| {
+                let mut transactions = Transactions::over_lists().with(history);
+                list_append::check(&mut transactions, &[model]).verdict == Verdict::Unknown
+            };
+            let unknown: Vec<_> = Model::all().filter(is_unknown).map(Model::name).collect();
+            assert_eq!(unknown.join(" "), expected, "{history:?}");
+        }
+    }
+}

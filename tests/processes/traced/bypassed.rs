@@ -1,0 +1,88 @@
+//! Faults that the files or the sockets of a node bypass.
+
+use std::fs;
+
+use crate::support::{interpreter, messenger, numbered_folder, run_text};
+
+/// A set. Its first argument says how it keeps and shares its elements. It always has a log and a port for metrics.
+const NODE: &str = r#"
+import json, os, socket, sys
+mode, elements, ports = sys.argv[1], set(), []
+metrics = socket.create_server(("127.0.0.1", 0))
+link = socket.socket(type=socket.SOCK_DGRAM)
+link.bind(("127.0.0.1", 0))
+
+def send(dest, **body):
+    print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+
+for line in sys.stdin:
+    message = json.loads(line)
+    me, body, fields = message["dest"], message["body"], {}
+    if body["type"] == "init":
+        peers = [name for name in body["node_ids"] if name != me]
+        log = open(me + ".log", "a+")
+        path = os.path.join("." if mode == "stray" else os.environ["MESSENGER_DATA"], me + ".json")
+        if os.path.exists(path):
+            elements.update(json.load(open(path)))
+        for peer in peers:
+            send(peer, type="port", port=link.getsockname()[1])
+    elif body["type"] == "port":
+        ports.append(body["port"])
+    elif body["type"] == "copy":
+        elements.update(body["elements"])
+    elif body["type"] == "add":
+        elements.add(body["element"])
+        with open(path + ".new", "w") as file:
+            json.dump(list(elements), file)
+        os.rename(path + ".new", path)
+        if mode == "udp":
+            for port in ports:
+                link.sendto(b"%d" % body["element"], ("127.0.0.1", port))
+        else:
+            for peer in peers:
+                send(peer, type="copy", elements=list(elements))
+        if mode == "synced":
+            os.fsync(os.open(path, os.O_RDONLY))
+    else:
+        try:
+            while True:
+                elements.add(int(link.recv(99, socket.MSG_DONTWAIT)))
+        except BlockingIOError:
+            fields["value"] = list(elements)
+    print(line, file=log, flush=True)
+    if "msg_id" in body:
+        send(message["src"], type=body["type"] + "_ok", in_reply_to=body["msg_id"], **fields)
+"#;
+
+/// Returns the output of a test with this status, or `None` without Python.
+fn test(mode: &str, options: &str, fault: &str, status: i32) -> Option<String> {
+    let (python, folder) = (interpreter()?, numbered_folder());
+    fs::write(folder.join("node.py"), NODE).unwrap();
+    let words = format!("test -w g-set --seed 1 --time-limit 3 --rate 10 {options}");
+    let mut command = messenger(&Vec::from_iter(words.split(' ')));
+    command.args(["--fault", fault, "--bin", python, "--", "node.py", mode]).current_dir(folder);
+
+    let (found, stdout, stderr) = run_text(command, b"");
+    assert_eq!(found, Some(status), "{mode}: {stdout}{stderr}");
+    Some(stdout)
+}
+
+#[test]
+fn state_outside_the_data_folder_bypasses_a_power_loss_but_a_log_does_not() {
+    let run = |mode, status| test(mode, "--sim --node-count 1", "power-loss n0 at 1s for 1s", status);
+    let Some(stray) = run("stray", 2) else { return };
+    assert!(
+        stray.contains("bypassed fault: after a power loss, n0 read") && stray.contains("n0.json"),
+        "{stray}"
+    );
+    run("synced", 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn datagrams_bypass_a_fault_in_real_time_but_idle_sockets_do_not() {
+    let run = |mode, status| test(mode, "--node-count 2", "duplicate 1 at 1s for 1s", status);
+    let Some(udp) = run("udp", 2) else { return };
+    assert!(udp.contains("bypassed fault: nodes have open sockets"), "{udp}");
+    run("stdout", 0);
+}
