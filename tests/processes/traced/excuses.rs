@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::json;
 
 use super::evidence::results;
-use super::gaps::{assert_gap, stdout};
+use super::gaps::stdout;
 use crate::support::{numbered_folder, python};
 
 /// A counter in `lin-kv`. Its arguments are its mistakes and habits.
@@ -65,7 +65,8 @@ fn a_partition_does_not_excuse_a_call_that_a_service_ignores() {
 fn an_exception_in_a_handler_is_one_gap() {
     let Some(root) = &prepare() else { return };
     let node = "--bin ./node.py -- greets throws";
-    assert_gap(root, &format!("test {COUNTER} --seed 1 {node}"), "exception: on stderr of n");
+    let output = stdout(root, &format!("test {COUNTER} --seed 1 {node}"), "", 2);
+    assert!(output.contains("exception: on stderr of n"), "{output}");
     assert_eq!(results(&root.join("store/latest"))["gap_kinds"], json!(["exception"]));
 
     let output = stdout(root, &format!("explore {COUNTER} --nemesis none --seeds 3 {node}"), "--strict", 2);
