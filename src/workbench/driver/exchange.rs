@@ -2,12 +2,14 @@
 //!
 //! The times in a journal do not show the cause of a message: fast timers look like a chain, and a busy machine breaks a
 //! real one. So the nodes run on without clients: first as usual, then without any input, and then with only each other's
-//! requests. Their messages are endless if one link is busy all the time, stops without the input, and goes on with the
-//! requests. A timer that awaits each call needs the responses, and any other timer does not stop at all. Links to services
-//! do not count, because a correct node can read many keys after each sleep.
+//! requests. Their messages are endless if one link is busy all the time, all links stop without the input, and that link
+//! goes on with the requests. A timer that awaits each call needs the responses, and any other timer does not stop at all.
+//! Links to services do not count, because a correct node can read many keys after each sleep.
+//!
+//! No call awaits a response to a response, so such a message counts as a request.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::{io, mem};
 
 use serde::Deserialize;
 
@@ -33,8 +35,15 @@ pub(super) enum Input {
 }
 
 /// The requests of a period by their sender and receiver: their number, and the type of the last one.
+type Links = BTreeMap<(usize, usize), (usize, String)>;
+
+/// The requests between nodes during the experiment.
 #[derive(Default)]
-pub(super) struct Requests(BTreeMap<(usize, usize), (usize, String)>);
+pub(super) struct Requests {
+    links: Links,
+    /// For each sender, receiver and `msg_id`, whether only responses have had it. Go reads a missing `msg_id` as 0.
+    is_of_response: BTreeMap<(usize, usize, i64), bool>,
+}
 
 #[derive(Deserialize)]
 struct Message<'a> {
@@ -43,14 +52,16 @@ struct Message<'a> {
 }
 
 impl Requests {
-    /// Counts a line that a node wrote. Returns whether it is a response to a node.
+    /// Counts a line that a node wrote. Returns whether it is a response to a request of a node.
     pub(super) fn add(&mut self, node: usize, line: &[u8]) -> bool {
         let Ok(Message { dest, body }) = serde_json::from_slice(line) else { return false };
         let Some(Address::Node(dest)) = Address::parse(dest) else { return false };
-        if body.in_reply_to.is_some() {
+        *self.is_of_response.entry((node, dest, body.msg_id.unwrap_or(0))).or_insert(true) &=
+            body.in_reply_to.is_some();
+        if body.in_reply_to.is_some_and(|id| self.is_of_response.get(&(dest, node, id)) != Some(&true)) {
             return true;
         }
-        let (count, kind) = self.0.entry((node, dest)).or_default();
+        let (count, kind) = self.links.entry((node, dest)).or_default();
         (*count, *kind) = (*count + 1, body.kind);
         false
     }
@@ -58,16 +69,19 @@ impl Requests {
 
 /// Runs the experiment. Returns a node that sends without end, and the evidence.
 pub(super) fn find_endless(
-    mut run_period: impl FnMut(Input) -> io::Result<Requests>,
+    mut run_nodes: impl FnMut(Input, &mut Requests) -> io::Result<()>,
 ) -> io::Result<Option<(usize, String)>> {
+    let mut requests = Requests::default();
+    let mut run_period = |input| run_nodes(input, &mut requests).map(|()| mem::take(&mut requests.links));
+
     // The first period delivers the messages that the latency of the test has delayed.
     run_period(Input::Delivered)?;
-    let Requests(mut busy) = run_period(Input::Delivered)?;
+    let mut busy = run_period(Input::Delivered)?;
     for periods in 1..PERIODS {
         if busy.is_empty() {
             return Ok(None);
         }
-        let Requests(next) = run_period(Input::Delivered)?;
+        let next = run_period(Input::Delivered)?;
         busy.retain(|link, (count, _)| {
             next.get(link).is_some_and(|(added, _)| {
                 *count += added;
@@ -79,17 +93,18 @@ pub(super) fn find_endless(
         return Ok(None);
     };
 
-    // Whether the link has fewer requests than this in most periods.
-    let mut falls_below = |requests: usize, input| {
-        let (mut low, mut high) = (0, 0);
-        while 2 * low <= PERIODS && 2 * high < PERIODS {
-            let count = run_period(input)?.0.get(&link).map_or(0, |&(count, _)| count);
-            *if count < requests { &mut low } else { &mut high } += 1;
+    // Whether most periods with this input are quiet.
+    let mut is_mostly = |is_quiet: &dyn Fn(&Links) -> bool, input| {
+        let (mut quiet, mut other) = (0, 0);
+        while 2 * quiet <= PERIODS && 2 * other < PERIODS {
+            *if is_quiet(&run_period(input)?) { &mut quiet } else { &mut other } += 1;
         }
-        io::Result::Ok(2 * low > PERIODS)
+        io::Result::Ok(2 * quiet > PERIODS)
     };
     // Missing responses cause retries. These would look like a timer in a later part, but keep no link busy.
-    if !falls_below(1, Input::Withheld)? || falls_below(BUSY_REQUESTS / 2, Input::OnlyRequests)? {
+    let is_idle = |links: &Links| links.get(&link).is_none_or(|&(count, _)| count < BUSY_REQUESTS / 2);
+    // A timer on another link can cause the messages of this one, such as acknowledgements without `in_reply_to`.
+    if !is_mostly(&Links::is_empty, Input::Withheld)? || is_mostly(&is_idle, Input::OnlyRequests)? {
         return Ok(None);
     }
 
@@ -111,17 +126,45 @@ mod tests {
         )
     }
 
+    const GOSSIP: &str = r#"{"dest":"n1","body":{"type":"gossip"}}"#;
+
     fn is_endless_with(count: impl Fn(Input, usize) -> usize) -> bool {
+        is_endless_with_lines(|input, period| vec![(0, GOSSIP); count(input, period)])
+    }
+
+    /// The function returns the lines of a period with their senders.
+    fn is_endless_with_lines(lines: impl Fn(Input, usize) -> Vec<(usize, &'static str)>) -> bool {
         let mut period = 0;
-        let found = find_endless(|input| {
+        let found = find_endless(|input, requests| {
             period += 1;
-            let mut requests = Requests::default();
-            for _ in 0..count(input, period) {
-                requests.add(0, br#"{"src":"n0","dest":"n1","body":{"type":"gossip"}}"#);
+            for (node, line) in lines(input, period) {
+                requests.add(node, line.as_bytes());
             }
-            Ok(requests)
+            Ok(())
         });
         found.unwrap().is_some()
+    }
+
+    #[test]
+    fn only_responses_to_responses_count_as_requests() {
+        let is_endless = |of_n0, of_n1| {
+            is_endless_with_lines(|input, _| {
+                [(0, of_n0), (1, of_n1)].repeat(if input == Input::Withheld { 0 } else { 500 })
+            })
+        };
+        let error = r#"{"dest":"n1","body":{"type":"error","msg_id":1,"in_reply_to":2}}"#;
+        assert!(is_endless(error, r#"{"dest":"n0","body":{"type":"error","msg_id":2,"in_reply_to":1}}"#));
+        let to_backlog = r#"{"dest":"n0","body":{"type":"error","msg_id":3,"in_reply_to":4}}"#;
+        assert!(!is_endless(error, to_backlog));
+    }
+
+    #[test]
+    fn acknowledgements_of_a_timer_on_another_link_are_not_endless() {
+        let acknowledgement = (1, r#"{"dest":"n0","body":{"type":"ack"}}"#);
+        assert!(!is_endless_with_lines(|input, _| {
+            let count = if input == Input::Withheld { 0 } else { 500 };
+            [vec![(0, GOSSIP)], vec![acknowledgement; count]].concat()
+        }));
     }
 
     #[test]

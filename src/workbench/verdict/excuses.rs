@@ -28,11 +28,15 @@ pub(super) fn recovery_time(settings: &Settings) -> Duration {
     settings.stretched(RECOVERY * settings.search.time_scale.0)
 }
 
+/// Whether a correct node can depend on another one that is the leader.
+pub(super) fn can_have_followers(world: &World) -> bool {
+    world.workload().may_need_a_leader() && world.settings().nodes > 1
+}
+
 /// Returns the time until which a request can time out because the nodes lack their first leader.
 pub(super) fn first_election(world: &World) -> Instant {
     let (settings, history) = (world.settings(), world.history());
-    let Some(first) = history.first().filter(|_| world.workload().may_need_a_leader() && settings.nodes > 1)
-    else {
+    let Some(first) = history.first().filter(|_| can_have_followers(world)) else {
         return Instant::START;
     };
     // A follower can serve the `assign` of `kafka` by itself.

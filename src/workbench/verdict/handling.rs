@@ -1,15 +1,27 @@
 //! Whether each node has handled each type of request that it got.
+//!
+//! A type that a node has not handled is the gap `never handled` if its failed requests are evidence of a fault. Otherwise,
+//! the test has only not observed it.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::calls::CallIndex;
 use super::exceptions;
-use super::excuses::{Excuses, Faults, first_election, is_during};
+use super::excuses::{Excuses, Faults, can_have_followers, first_election, is_during};
 use super::gap::Gap;
-use super::hung::{Hung, NODES_MAX};
+use super::gap_kind::GapKind;
+use super::hung::{Hung, NODES_MAX, is_contending, may_be_of_machine};
 use crate::workbench::text::format::list_at_most;
-use crate::workbench::world::{EndedRequest, World};
+use crate::workbench::world::{EndedRequest, RequestEnd, World};
+
+/// Minimum failed requests of a type that are evidence of a fault. Fewer can fail by chance.
+const FAILURES_MIN: u32 = 3;
+
+/// Numbers of requests by their type and the name of their node. A summary cannot have numbers as keys.
+type Evidence = BTreeMap<String, BTreeMap<String, u32>>;
 
 /// What one test or several have shown about the types of requests at each node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -20,6 +32,9 @@ pub(crate) struct Handling {
     handled: BTreeSet<(String, usize)>,
     /// The type, the node and the error code of each other request, unless a fault explains it. A timeout has no code.
     failed: BTreeSet<(String, usize, Option<i64>)>,
+    /// For each type and node, the number of these requests that a correct node would have handled.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    evidence: Evidence,
     /// For each type, the description of a test in which all its requests hung at a node. Another test cannot disprove that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     hung: BTreeMap<String, String>,
@@ -27,8 +42,12 @@ pub(crate) struct Handling {
 
 impl Handling {
     /// The result of no test.
-    pub(crate) const NONE: Self =
-        Self { handled: BTreeSet::new(), failed: BTreeSet::new(), hung: BTreeMap::new() };
+    pub(crate) const NONE: Self = Self {
+        handled: BTreeSet::new(),
+        failed: BTreeSet::new(),
+        evidence: BTreeMap::new(),
+        hung: BTreeMap::new(),
+    };
 
     pub(crate) fn of(world: &World) -> Self {
         let by_type = world.requests_by_type();
@@ -37,13 +56,18 @@ impl Handling {
             .iter()
             .filter(|request| !by_type.has_handled(request.node, request.kind))
             .collect();
+        let mut evidence = BTreeMap::new();
         if !failed.is_empty() {
             let (excuses, elected) =
                 (Excuses::new(Faults::OfTest(world), world.settings()), first_election(world));
             // A node can write an exception that it has handled, so one proves a gap, but never an invalid test.
             let exceptions = exceptions::times(world);
-            failed.retain(|request| {
-                is_during(&exceptions, request.node, request.interval) || !excuses.covers(request, elected)
+            let has_exception =
+                |request: &EndedRequest| is_during(&exceptions, request.node, request.interval);
+            failed.retain(|request| has_exception(request) || !excuses.covers(request, elected));
+            evidence = count_evidence(world, &failed, |request| {
+                has_exception(request)
+                    || excuses.is_mistake(request.node, request.interval, request.error_code())
             });
         }
 
@@ -69,6 +93,7 @@ impl Handling {
         Self {
             handled: by_all.map(|(node, kind)| (kind.to_owned(), node)).collect(),
             failed: failed.into_iter().map(entry).collect(),
+            evidence,
             hung: kinds.into_iter().filter_map(describe_hung).collect(),
         }
     }
@@ -77,6 +102,13 @@ impl Handling {
     pub(crate) fn add(&mut self, other: Self) {
         self.handled.extend(other.handled);
         self.failed.extend(other.failed);
+        for (kind, counts) in other.evidence {
+            let sums = self.evidence.entry(kind).or_default();
+            for (node, count) in counts {
+                let sum = sums.entry(node).or_default();
+                *sum = sum.saturating_add(count);
+            }
+        }
         for (kind, description) in other.hung {
             self.hung.entry(kind).or_insert(description);
         }
@@ -95,11 +127,59 @@ impl Handling {
             nodes.insert(*node);
             codes.insert(*code);
         }
-        let unhandled =
-            by_kind.iter().map(|(kind, (nodes, codes))| Gap::Unhandled(describe(kind, nodes, codes)));
-        let hung = self.hung.iter().filter(|(kind, _)| !by_kind.contains_key(kind.as_str()));
-        unhandled.chain(hung.map(|(_, description)| Gap::Stopped(description.clone()))).collect()
+        let mut gaps = Vec::new();
+        let mut hung = self.hung.clone();
+        for (kind, (nodes, codes)) in by_kind {
+            let description = describe(kind, &nodes, &codes);
+            let counts = nodes.iter().filter_map(|node| self.evidence.get(kind)?.get(&format!("n{node}")));
+            if counts.copied().fold(0, u32::saturating_add) >= FAILURES_MIN {
+                hung.remove(kind);
+                gaps.push(Gap::new(GapKind::Unhandled, description));
+            } else {
+                gaps.push(Gap::new(GapKind::Unobserved, format!("a handled {description}")));
+            }
+        }
+        gaps.extend(hung.into_values().map(|description| Gap::new(GapKind::Stopped, description)));
+        gaps
     }
+}
+
+/// Counts the failed requests that a correct node would have handled. A mistake, such as error 10, is enough by itself.
+fn count_evidence(
+    world: &World,
+    failed: &[&EndedRequest],
+    is_mistake: impl Fn(&EndedRequest) -> bool,
+) -> Evidence {
+    let by_type = world.requests_by_type();
+    // A follower can refuse with the error that its library has for any failure.
+    let is_follower = |node| can_have_followers(world) && by_type.handled().all(|(other, _)| other != node);
+    let index = LazyCell::new(|| CallIndex::of(world));
+    let mut contends = BTreeMap::new();
+    let mut is_slow = |request: &EndedRequest| {
+        let key = (request.kind, request.node);
+        by_type.has_later_response(request)
+            || *contends.entry(key).or_insert_with(|| is_contending(world, &index, request))
+    };
+
+    let mut evidence = Evidence::new();
+    for request in failed {
+        let count = if is_mistake(request) {
+            FAILURES_MIN
+        } else if is_follower(request.node)
+            || may_be_of_machine(world, request.interval)
+            || (request.end == RequestEnd::Timeout && is_slow(request))
+        {
+            continue;
+        } else {
+            1
+        };
+        *evidence
+            .entry(request.kind.to_owned())
+            .or_default()
+            .entry(format!("n{}", request.node))
+            .or_default() += count;
+    }
+    evidence
 }
 
 /// `add at n1 and n2; the requests timed out`.
@@ -117,8 +197,9 @@ mod tests {
     use super::*;
 
     fn failed(kind: &str, nodes: impl IntoIterator<Item = usize>, code: Option<i64>) -> Handling {
-        let failed = nodes.into_iter().map(|node| (kind.to_owned(), node, code)).collect();
-        Handling { failed, ..Handling::default() }
+        let failed: BTreeSet<_> = nodes.into_iter().map(|node| (kind.to_owned(), node, code)).collect();
+        let counts = failed.iter().map(|(_, node, _)| (format!("n{node}"), FAILURES_MIN)).collect();
+        Handling { failed, evidence: [(kind.to_owned(), counts)].into(), ..Handling::default() }
     }
 
     fn sentences(handling: &Handling) -> Vec<String> {
@@ -154,6 +235,19 @@ mod tests {
         assert_eq!(sentences(&sum), ["never handled: add at n1; the requests timed out"]);
         sum.add(Handling { handled: [("add".to_owned(), 1)].into(), ..Handling::default() });
         assert_eq!(sentences(&sum), ["stopped handling: in seed 1, add at n1"]);
+    }
+
+    #[test]
+    fn the_evidence_of_several_tests_adds_up() {
+        let evidence = [("add".to_owned(), [("n1".to_owned(), 1)].into())].into();
+        let test = Handling { evidence, ..failed("add", [1], None) };
+        let mut sum = Handling::default();
+        for _ in 1..FAILURES_MIN {
+            sum.add(test.clone());
+            assert_eq!(sentences(&sum), ["never observed: a handled add at n1; the requests timed out"]);
+        }
+        sum.add(test);
+        assert_eq!(sentences(&sum), ["never handled: add at n1; the requests timed out"]);
     }
 
     #[test]

@@ -7,15 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::calls::CallIndex;
 use super::calls::body::content;
-use super::excuses::{Excuses, Faults, first_election};
+use super::excuses::{Excuses, Faults, can_have_followers, first_election};
 use super::{silence, stalls};
 use crate::time::Instant;
+use crate::workbench::checker::Interval;
 use crate::workbench::environment::journal::Address;
 use crate::workbench::text::format::{Seconds, list, list_at_most};
 use crate::workbench::world::{EndedRequest, PROBES_MAX, World};
 
 /// Maximum nodes that a gap names.
 pub(super) const NODES_MAX: usize = 10;
+
+/// Minimum hung requests without an excuse, if their node still refuses others. Most `cas` are refused, so a correct node
+/// can lack a success after a few timeouts.
+const BETWEEN_REFUSALS_MIN: u32 = 10;
 
 /// See the [module](self).
 #[derive(Debug, Default)]
@@ -30,7 +35,7 @@ pub(super) struct Hung {
 
 type ByNode = BTreeMap<(&'static str, usize), EndedRequest>;
 
-/// The requests of one type that a node has not responded to since its last response to that type.
+/// The requests of one type that a node has not responded to since some time.
 struct LastRequests {
     first: EndedRequest,
     is_first_excused: bool,
@@ -39,9 +44,16 @@ struct LastRequests {
 }
 
 impl LastRequests {
-    /// A later fault does not explain why the first request hung.
-    const fn is_excused(&self) -> bool {
-        self.is_first_excused && self.unexcused < PROBES_MAX
+    fn add(all: &mut BTreeMap<(&'static str, usize), Self>, request: &EndedRequest, is_excused: bool) {
+        let new = Self { first: *request, is_first_excused: is_excused, count: 0, unexcused: 0 };
+        let last = all.entry((request.kind, request.node)).or_insert(new);
+        last.count += 1;
+        last.unexcused += u32::from(!is_excused);
+    }
+
+    /// A later fault does not explain why the first request hung, but a long election can.
+    fn is_excused(&self, world: &World) -> bool {
+        (self.is_first_excused || can_have_followers(world)) && self.unexcused < PROBES_MAX
     }
 }
 
@@ -56,28 +68,28 @@ impl Hung {
 
         let (excuses, elected) =
             (Excuses::new(Faults::OfTest(world), world.settings()), first_election(world));
-        let mut last_requests = BTreeMap::new();
+        let (mut after_responses, mut between_refusals) = (BTreeMap::new(), BTreeMap::new());
         requests.retain(|request| {
-            let is_excused = excuses.covers(request, elected) || may_be_of_machine(world, request);
+            let is_excused = excuses.covers(request, elected) || may_be_of_machine(world, request.interval);
             let is_last = !by_type.has_later_response(request);
             if is_last {
-                let new =
-                    LastRequests { first: *request, is_first_excused: is_excused, count: 0, unexcused: 0 };
-                let last = last_requests.entry((request.kind, request.node)).or_insert(new);
-                last.count += 1;
-                last.unexcused += u32::from(!is_excused);
+                LastRequests::add(&mut after_responses, request, is_excused);
+            }
+            if !is_excused && by_type.has_only_later_refusals(request) {
+                LastRequests::add(&mut between_refusals, request, is_excused);
             }
             is_last || !is_excused
         });
+        after_responses.retain(|_, last| last.count >= PROBES_MAX);
+        between_refusals.retain(|_, last| last.count >= BETWEEN_REFUSALS_MIN);
 
         let mut hung = Self { requests, ..Self::default() };
         let index = LazyCell::new(|| CallIndex::of(world));
-        let has_stopped = |last: &LastRequests| {
-            last.count >= PROBES_MAX
-                && !(world.has_calls_to_services() && is_contending(world, &index, &last.first))
-        };
-        for (key, last) in last_requests.into_iter().filter(|(_, last)| has_stopped(last)) {
-            if last.is_excused() { &mut hung.excused } else { &mut hung.stopped }.insert(key, last.first);
+        for (key, last) in between_refusals.into_iter().chain(after_responses) {
+            if !hung.stopped.contains_key(&key) && !is_contending(world, &index, &last.first) {
+                let nodes = if last.is_excused(world) { &mut hung.excused } else { &mut hung.stopped };
+                nodes.insert(key, last.first);
+            }
         }
         hung
     }
@@ -118,7 +130,14 @@ fn describe(nodes: &ByNode, is_wanted: impl Fn(&'static str, usize) -> bool) -> 
 /// Whether the node of a request still works for its hung requests, and a service refuses its changing attempts.
 ///
 /// A correct node can lose each race for a key until its client has timed out, and then need not respond.
-fn is_contending(world: &World, index: &CallIndex, first: &EndedRequest) -> bool {
+pub(super) fn is_contending(
+    world: &World,
+    index: &LazyCell<CallIndex, impl FnOnce() -> CallIndex>,
+    first: &EndedRequest,
+) -> bool {
+    if !world.has_calls_to_services() {
+        return false;
+    }
     let (journal, since) = (world.journal(), first.interval.invoked);
     if !journal.is_complete() && journal.entries().last().is_some_and(|last| last.sent < since) {
         return true;
@@ -134,19 +153,21 @@ fn is_contending(world: &World, index: &CallIndex, first: &EndedRequest) -> bool
     let (of_hung, of_others): (Vec<_>, Vec<_>) = refused.partition(|call| {
         index.operation(call.index()).is_none_or(|of| silence::has_timed_out(&world.history()[of.operation]))
     });
-    // A request that waits for a lock repeats one attempt in vain.
-    let hung = world.requests_by_type().hung().filter(|request| request.node == first.node).count();
+    // A request that waits for a lock repeats one attempt in vain. One that lost its races earlier does not wait.
+    let by_type = world.requests_by_type();
+    let can_wait =
+        |request: &EndedRequest| request.interval.invoked >= since || !by_type.has_later_response(request);
+    let hung = by_type.hung().filter(|request| request.node == first.node && can_wait(request)).count();
     let attempts: BTreeSet<_> = of_hung.iter().map(|call| content(call)).collect();
     attempts.len() > hung.max(world.settings().workers.div_ceil(world.settings().nodes))
         && of_hung.len() > of_others.len()
 }
 
 /// Whether a busy machine or virtual time can have kept a correct node from responding.
-fn may_be_of_machine(world: &World, request: &EndedRequest) -> bool {
-    let EndedRequest { interval, .. } = request;
+pub(super) fn may_be_of_machine(world: &World, request: Interval) -> bool {
     !world.slow_nodes().is_empty()
         || !world.starved_nodes().is_empty()
-        || stalls::during(world, interval.invoked, interval.completed).is_some()
-        || silence::excuse(world, interval.invoked).is_some()
+        || stalls::during(world, request.invoked, request.completed).is_some()
+        || silence::excuse(world, request.invoked).is_some()
         || silence::thread_excuse(world).is_some()
 }

@@ -24,7 +24,8 @@ class Memory:
     def on_commit_offsets(self, body):
         if mistake != "ignores-commits":
             for key, offset in body["offsets"].items():
-                self.commits[key] = max(offset, self.commits.get(key, 0))
+                if mistake != "keeps-first-commits" or key not in self.commits:
+                    self.commits[key] = max(offset, self.commits.get(key, 0))
         return {}
 
     def on_list_committed_offsets(self, body):

@@ -1,11 +1,11 @@
 //! Nodes that forward known values are named in each language and with each latency. Timers stay valid.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::evidence::results;
 use super::gaps::stdout;
-use crate::support::{installed, numbered_folder, python};
+use crate::support::{installed, messenger, numbered_folder, python, run_text};
 
 const ENDLESS: &str = "nodes send without end";
 const ADVICE: &str = "forward a value only if it is new";
@@ -87,7 +87,31 @@ for line in sys.stdin:
     send(message['src'], type=body['type'] + '_ok', in_reply_to=body['msg_id'], **fields)
 ";
 
+/// Greets n0 after each `echo`, and responds to each unknown type with an error.
+const ERRORS: &str = "
+import json, sys
+for number, line in enumerate(sys.stdin):
+    message = json.loads(line)
+    body, kind = message['body'], message['body']['type']
+    def send(dest, **body): print(json.dumps(dict(src=message['dest'], dest=dest, body=body)), flush=True)
+    fields = dict(type=kind + '_ok', echo=body.get('echo')) if kind in ('init', 'echo') else dict(type='error', code=10)
+    send(message['src'], msg_id=2 * number, in_reply_to=body['msg_id'], **fields)
+    if kind == 'echo': send('n0', type='hello', msg_id=2 * number + 1)
+";
+
 const SHORT: &str = "-w broadcast --node-count 3 --time-limit 1 --rate 6 --sim --bin ./ring.py";
+
+/// Returns the output of a test in real time. A busy machine can stop a loop for a whole period of the experiment.
+fn first_endless(root: &Path, test: &str) -> String {
+    let mut runs = (0..3).map(|_| {
+        let mut command = messenger(&test.split(' ').collect::<Vec<_>>());
+        command.current_dir(root);
+        run_text(command, b"")
+    });
+    let (status, output, _) = runs.find(|(_, output, _)| output.contains("endless messages: ")).unwrap();
+    assert_eq!(status, Some(2), "{output}");
+    output
+}
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
@@ -122,9 +146,7 @@ fn in_real_time_a_ring_is_a_gap_and_a_fast_timer_is_none() {
     let test = "test -w broadcast --node-count 3 --time-limit 1 --rate 30 --seed 1 --bin ./ring.py --";
     assert!(!stdout(root, &format!("{test} timer"), "", 0).contains(ENDLESS));
 
-    // A busy machine can stop the ring for a whole period of the experiment.
-    let mut outputs = (0..3).map(|_| stdout(root, &format!("{test} known"), "", 0));
-    let output = outputs.find(|output| output.contains("not verified: endless messages: ")).unwrap();
+    let output = first_endless(root, &format!("{test} known"));
     assert!(output.contains(ADVICE) && !output.contains("Everything looks good"), "{output}");
 }
 
@@ -135,8 +157,15 @@ fn in_real_time_retries_do_not_hide_a_ring() {
     let Some(()) = python(&root.join("ring.py"), RING_WITH_RETRIES) else { return };
     let test =
         "test -w broadcast --node-count 3 --time-limit 2 --rate 4 --latency 10 --seed 1 --bin ./ring.py";
-    // A busy machine can stop the ring for a whole period of the experiment.
-    assert!((0..3).any(|_| stdout(root, test, "", 0).contains("not verified: endless messages: ")));
+    first_endless(root, test);
+}
+
+#[test]
+#[ignore = "slow"]
+fn in_real_time_errors_in_response_to_errors_are_endless() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), ERRORS) else { return };
+    first_endless(root, "test -w echo --node-count 2 --time-limit 1 --seed 1 --bin ./node.py");
 }
 
 #[test]

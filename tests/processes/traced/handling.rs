@@ -9,7 +9,7 @@ use super::gaps::{assert_gap, stdout, write_suite};
 use crate::support::{numbered_folder, python};
 
 /// A counter whose sum is at n0. The first argument is the response of n1 to `add`: `ok`, `none` or an error code. While
-/// the file of the second argument has lines, each start of n1 removes one and ignores `add`.
+/// the second argument's `.txt` file has lines, each start of n1 removes one and ignores `add`.
 const NODE: &str = "
 import json, sys
 def send(dest, **body):
@@ -22,7 +22,7 @@ for line in sys.stdin:
     me, body = message['dest'], message['body']
     if body['type'] == 'init':
         if me == 'n1' and sys.argv[2:]:
-            with open(sys.argv[2], 'r+') as file:
+            with open(sys.argv[2] + '.txt', 'r+') as file:
                 left = len(file.read())
                 file.truncate(max(left - 1, 0))
             code = 'none' if left else 'ok'
@@ -44,6 +44,7 @@ for line in sys.stdin:
 const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
 const BIN: &str = "--sim --bin ./node.py --";
 const GAP: &str = "never handled: add at n1; the requests";
+const WARNING: &str = "never observed: a handled add at n1; the requests";
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
@@ -53,13 +54,75 @@ fn prepare() -> Option<PathBuf> {
 #[test]
 fn a_node_that_ignores_a_type_is_a_gap_of_each_command() {
     let Some(root) = &prepare() else { return };
-    write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
-    let test = format!("test {COUNTER} --seed 1");
-    for command in [&test, &format!("explore {COUNTER} --nemesis none --seeds 2"), "grade suite.toml"] {
-        assert_gap(root, &format!("{command} {BIN} none"), &format!("{GAP} timed out"));
+    let flags = format!("{COUNTER} --concurrency 3n");
+    write_suite(root, &format!("seeds = 2\ntest = '{flags}'"));
+    let test = format!("test {flags} --seed 1");
+    for command in [&test, &format!("explore {flags} --nemesis none --seeds 2"), "grade suite.toml"] {
+        let output = stdout(root, &format!("{command} {BIN} none"), "", 2);
+        assert!(output.contains(&format!("{GAP} timed out")), "{output}");
+        assert!(!output.contains("Everything looks good"), "{output}");
         stdout(root, &format!("{command} {BIN} ok"), "--strict", 0);
     }
-    assert!(!stdout(root, &format!("{test} {BIN} none"), "", 0).contains("Everything looks good"));
+}
+
+#[test]
+fn one_timeout_is_only_a_warning() {
+    let Some(root) = &prepare() else { return };
+    assert_gap(root, &format!("test {COUNTER} --seed 1 {BIN} none"), &format!("{WARNING} timed out"));
+}
+
+#[test]
+fn a_node_that_refuses_each_add_fails_only_a_task() {
+    let Some(root) = &prepare() else { return };
+    let flags = "-w g-counter --node-count 2 --rate 20 --time-limit 6";
+    stdout(root, &format!("test {flags} --seed 1 {BIN} 11"), "--strict", 0);
+    let task =
+        |seconds| format!("test --task 4 --seed 1 --nemesis none --rate 20 --time-limit {seconds} {BIN}");
+    for code in [11, 14] {
+        let output = stdout(root, &format!("{} {code}", task(6)), "", 1);
+        assert!(output.contains("n1 accepted no add"), "{output}");
+    }
+
+    // A node need not be ready in a short test.
+    stdout(root, &format!("{} 11", task(3)), "", 0);
+}
+
+/// Registers at n0. The other nodes respond with error 13. With `locks`, a `cas` that would succeed hangs after 200
+/// requests.
+const REGISTERS: &str = "
+import json, sys
+values = {}
+for count, line in enumerate(sys.stdin):
+    message = json.loads(line)
+    body = message['body']
+    kind, key = body['type'], body.get('key')
+    reply = dict(type=kind + '_ok', in_reply_to=body['msg_id'])
+    if kind == 'init': pass
+    elif message['dest'] != 'n0': reply.update(type='error', code=13)
+    elif kind == 'write': values[key] = body['value']
+    elif key not in values: reply.update(type='error', code=20)
+    elif kind == 'read': reply['value'] = values[key]
+    elif values[key] != body['from']: reply.update(type='error', code=22)
+    elif 'locks' in sys.argv and count > 200: continue
+    else: values[key] = body['to']
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+";
+
+#[test]
+fn refusals_do_not_hide_hung_requests() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };
+    let test = "test -w lin-kv --node-count 1 --concurrency 4n --rate 100 --time-limit 10 --seed 1";
+    assert!(stdout(root, &format!("{test} {BIN} locks"), "", 2).contains("stopped handling: cas at n0"));
+}
+
+#[test]
+fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };
+    let test = "test -w lin-kv --node-count 2 --concurrency 4n --rate 100 --time-limit 2 --seed 1";
+    let output = stdout(root, &format!("{test} {BIN} correct"), "", 0);
+    assert!(output.contains("never observed: a handled write at n1"), "{output}");
 }
 
 #[test]
@@ -74,8 +137,8 @@ fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
         fs::write(root.join("a.json"), plan.to_string()).unwrap();
         stdout(root, &format!("test --plan a.json {BIN} {code}"), "--strict", status)
     };
-    for code in ["10", "12", "13"] {
-        assert!(run(&[], code, 2).contains(&format!("{GAP} got error {code}")));
+    for (code, gap) in [("10", GAP), ("12", GAP), ("13", WARNING)] {
+        assert!(run(&[], code, 2).contains(&format!("{gap} got error {code}")));
     }
     run(&[], "11", 0);
 
@@ -104,23 +167,23 @@ runpy.run_module('kafka')
     );
     let Some(()) = python(&root.join("node.py"), &node) else { return };
     let test = format!("test -w kafka --node-count 2 --rate 50 --time-limit 2 --seed 1 {BIN} correct lin-kv");
-    assert!(stdout(root, &test, "--strict", 2).contains("never handled: commit_offsets at n1;"));
+    assert!(stdout(root, &test, "--strict", 2).contains("commit_offsets at n1;"));
 }
 
 #[test]
 fn one_test_or_shard_that_handles_a_type_is_enough() {
     let Some(root) = &prepare() else { return };
     let run = |command: &str, deaf_starts: usize, status| {
-        fs::write(root.join("starts"), "\n".repeat(deaf_starts)).unwrap();
+        fs::write(root.join("starts.txt"), "\n".repeat(deaf_starts)).unwrap();
         stdout(root, &format!("{command} {BIN} ok starts"), "--strict", status)
     };
     write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
     run("grade suite.toml", 1, 0);
-    assert!(run("grade suite.toml", 2, 2).contains(GAP));
+    assert!(run("grade suite.toml", 2, 2).contains(WARNING));
 
     // With one client, too few requests hang for the gap `stopped handling`.
     let search = format!("explore {COUNTER} --nemesis none --seeds 1 --concurrency 1n");
-    assert!(run(&format!("{search} --shard 1/2 --summary 1.json"), 99, 2).contains(GAP));
+    assert!(run(&format!("{search} --shard 1/2 --summary 1.json"), 99, 2).contains(WARNING));
     run(&format!("{search} --shard 2/2 --summary 2.json"), 0, 0);
     for files in ["1.json 2.json", "2.json 1.json"] {
         stdout(root, &format!("merge {files}"), "--strict", 0);
@@ -140,10 +203,10 @@ fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
         .replace("and me == 'n1' and code", "and code");
     let Some(()) = python(&root.join("node.py"), &node) else { return };
     write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
-    fs::write(root.join("starts"), "\n\n").unwrap();
+    fs::write(root.join("starts.txt"), "\n\n").unwrap();
 
     let output = stdout(root, &format!("grade suite.toml {BIN} ok starts"), "--strict", 2);
-    assert!(output.contains("never handled: add at n0 and n1"), "{output}");
+    assert!(output.contains("a handled add at n0 and n1"), "{output}");
     assert!(output.ends_with("1 of 1 passed; not verified: 1 task\n"), "{output}");
 }
 
@@ -165,5 +228,5 @@ fn a_fault_excuses_only_nodes_that_can_wait_for_it() {
         stdout(root, &format!("test --plan a.json {BIN} none"), "--strict", status)
     };
     run("pause n0 at 0.9s for 0.5s", 0);
-    assert!(run("pause n2 at 0.9s for 0.5s", 2).contains(GAP));
+    assert!(run("pause n2 at 0.9s for 0.5s", 2).contains(WARNING));
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::evidence::results;
-use super::gaps::{assert_gap, stdout};
+use super::gaps::stdout;
 use super::screens::run_in_terminal;
 use crate::support::{messenger, numbered_folder, python, run_in};
 
@@ -39,9 +39,9 @@ fn a_node_whose_last_adds_hang_is_a_gap() {
     let test = |seconds| {
         format!("-w g-counter --node-count 1 --rate 10 --seed 1 --time-limit {seconds} {NODE} leaks")
     };
-    assert_gap(root, &format!("test {}", test(14)), "stopped handling: add at n0 since ");
+    assert_has(&stdout(root, &format!("test {}", test(14)), "", 2), &["stopped handling: add at n0 since "]);
     assert_eq!(results(&root.join("store/latest"))["gap_kinds"], json!(["stopped"]));
-    assert_has(&screen(root, &test(14), 0), &["g-counter: valid", "(no response) add "]);
+    assert_has(&screen(root, &test(14), 2), &["(no response) add "]);
 
     // Two timeouts are too few, and a late response shows that the node is only slow.
     assert!(!screen(root, &test(9), 0).contains("stopped handling"));
@@ -52,7 +52,8 @@ fn a_node_whose_last_adds_hang_is_a_gap() {
 fn a_node_that_loses_each_race_for_a_key_has_not_stopped() {
     let root = &numbered_folder();
     let test = "test -w queue --sim --latency 100 --concurrency 18 --rate 30 --time-limit 20 --seed 1";
-    for command in [test, "explore -w queue --first-seed 53 --seeds 1"] {
+    let with_earlier_timeouts = test.replace("--time-limit 20", "--time-limit 30 --node-count 3");
+    for command in [test, &with_earlier_timeouts, "explore -w queue --first-seed 53 --seeds 1"] {
         assert!(!stdout(root, command, "", 0).contains("stopped handling"));
     }
 }
@@ -129,9 +130,9 @@ fn only_a_failed_call_excuses_an_exception_that_is_no_programming_error() {
 }
 
 #[test]
-fn a_dropped_one_way_message_excuses_no_exception() {
+fn a_dropped_one_way_message_excuses_no_exception_after_the_fault() {
     let Some(root) = &prepare() else { return };
-    let flags = "-w echo --node-count 2 --time-limit 1 --seed 1 --fault partition_n0|n1_at_0s --strict";
+    let flags = "-w echo --node-count 2 --time-limit 1 --seed 1 --fault partition_n0|n1_at_0s_for_0.5s --strict";
     let output = screen(root, &format!("{flags} {NODE} notifies_and_throws"), 2);
     assert_has(&output, &["not verified: exception"]);
 }
@@ -144,8 +145,9 @@ fn a_node_may_log_the_exception_with_which_it_refuses_a_request() {
     let log = std::fs::read_to_string(root.join("store/latest/node-logs/n0.log")).unwrap();
     assert!(log.contains("ValueError: refused"), "{log}");
 
-    let output = screen(root, &format!("{flags} {NODE} logs_refusals catches-all"), 2);
-    assert_has(&output, &["not verified: exception"]);
+    screen(root, &format!("{flags} {NODE} logs_refusals key-error"), 0);
+    let output = screen(root, &format!("{flags} {NODE} logs_refusals key-error catches-all"), 2);
+    assert_has(&output, &["exception: on stderr of n0"]);
 }
 
 #[test]

@@ -7,8 +7,13 @@ use std::collections::HashMap;
 
 use super::violation::Violation;
 use super::{Observed, REQUESTS_MIN};
+use crate::time::Duration;
+use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+
+/// Time without faults after which a list has to show a commit of its client.
+const STALE_TIME: Duration = Duration::from_secs(1);
 
 struct Commit<'a> {
     offset: i64,
@@ -52,41 +57,91 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     }
 
     ignored(&listed, &commits, test)
+        .or_else(|| outdated(&listed, &commits, test))
         .or_else(|| listed.iter().find_map(|listed| invented(listed, &commits, test)))
 }
 
 /// Describes the lists if none of them shows a commit, although their nodes had acknowledged commits.
-fn ignored(
-    listed: &[Listed<'_>],
-    commits: &Commits<'_>,
-    Observed { history, names, .. }: Observed<'_>,
-) -> Option<Violation> {
-    let after_commit = |listed| Some((listed, last_commit(listed, commits)?));
-    let checked: Vec<_> = listed.iter().filter_map(after_commit).collect();
+fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> Option<Violation> {
+    let checked = after_commits(listed, commits, |poll, assign| {
+        poll.node == assign.node && poll.interval.completed < assign.interval.invoked
+    });
     if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
         return None;
     }
 
-    let (Listed { key, offset, assign }, commit) = checked[0];
     let sentence = format!(
-        "commits are not stored: list_committed_offsets showed a commit of its node in 0 of {} cases; {} acknowledged a \
-         commit of offset {} of key {key}, and {} listed {}",
-        checked.len(),
+        "commits are not stored: list_committed_offsets showed a commit of its node in 0 of {} cases",
+        checked.len()
+    );
+    Some(violation(&sentence, checked[0], test))
+}
+
+/// Describes the lists if most of them miss a commit of their client. A node can keep the commits of each client apart.
+fn outdated(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> Option<Violation> {
+    let checked = after_commits(listed, commits, |poll, assign| {
+        let is_apart = |fault: &Interval| {
+            fault.completed < poll.interval.invoked || assign.interval.completed < fault.invoked
+        };
+        poll.process == assign.process
+            && poll.interval.completed + STALE_TIME <= assign.interval.invoked
+            && test.faults.iter().all(is_apart)
+    });
+    let missed: Vec<_> =
+        checked.iter().filter(|(listed, last)| misses(listed, last, &commits[listed.key.as_str()])).collect();
+    if missed.len() < REQUESTS_MIN || 2 * missed.len() <= checked.len() {
+        return None;
+    }
+
+    let sentence = format!(
+        "later commits are not stored: list_committed_offsets missed a commit of its client in {} of {} cases",
+        missed.len(),
+        checked.len()
+    );
+    Some(violation(&sentence, *missed[0], test))
+}
+
+/// Whether a list is below a commit, and shows none that can have overwritten it. `commits` are those of its key.
+fn misses(listed: &Listed<'_>, last: &Commit<'_>, commits: &[Commit<'_>]) -> bool {
+    let Some(offset) = listed.offset else { return true };
+    let can_be_later = |commit: &Commit<'_>| {
+        !commit.is_acknowledged || last.poll.interval.invoked <= commit.poll.interval.completed
+    };
+    let is_shown = |commit: &Commit<'_>| {
+        (commit.offset..=commit.offset.saturating_add(1)).contains(&offset)
+            && commit.poll.interval.invoked <= listed.assign.interval.completed
+    };
+    offset < last.offset && !commits.iter().any(|commit| is_shown(commit) && can_be_later(commit))
+}
+
+/// Pairs each list with the last acknowledged commit of its key whose poll `is_due` for its assign, unless its offset is 0.
+fn after_commits<'a>(
+    listed: &'a [Listed<'a>],
+    commits: &'a Commits<'a>,
+    is_due: impl Fn(&Invocation, &Invocation) -> bool,
+) -> Vec<(&'a Listed<'a>, &'a Commit<'a>)> {
+    let with_commit = |listed: &'a Listed<'a>| {
+        let mut commits = commits.get(listed.key.as_str())?.iter();
+        let last = commits.rfind(|commit| commit.is_acknowledged && is_due(commit.poll, listed.assign))?;
+        (last.offset > 0).then_some((listed, last))
+    };
+    listed.iter().filter_map(with_commit).collect()
+}
+
+/// Adds a list, and the commit that it misses, to a sentence.
+fn violation(
+    sentence: &str,
+    (Listed { key, offset, assign }, commit): (&Listed<'_>, &Commit<'_>),
+    Observed { history, names, .. }: Observed<'_>,
+) -> Violation {
+    let sentence = format!(
+        "{sentence}; {} acknowledged a commit of offset {} of key {key}, and {} listed {}",
         names.place(commit.poll.answered()),
         commit.offset,
         names.place(assign.answered()),
         offset.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}")),
     );
-    Some(Violation::new(sentence, &[commit.poll, assign], history))
-}
-
-/// Returns the last commit of a key that the node of a list acknowledged before the list, unless its offset is 0.
-fn last_commit<'a>(listed: &Listed<'_>, commits: &'a Commits<'a>) -> Option<&'a Commit<'a>> {
-    let Listed { key, assign, .. } = listed;
-    let last = commits.get(key.as_str())?.iter().rfind(|Commit { is_acknowledged, poll, .. }| {
-        *is_acknowledged && poll.node == assign.node && poll.interval.completed < assign.interval.invoked
-    });
-    last.filter(|commit| commit.offset > 0)
+    Violation::new(sentence, &[commit.poll, assign], history)
 }
 
 /// Describes a listed offset that is above all commits. It can be higher by one: Apache Kafka lists the next offset to read.

@@ -4,6 +4,8 @@
 //! tolerates stale responses, because the exercises allow them. So it needs many cases, and a short test meets it.
 
 mod commits;
+#[cfg(unix)]
+mod refusals;
 #[cfg(test)]
 mod tests;
 mod violation;
@@ -60,7 +62,9 @@ pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(
 pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
     let faults = intervals(world.faults());
     let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
-    test.unmet(requirements).map(|(_, violation)| violation.sentence)
+    test.unmet(requirements)
+        .map(|(_, violation)| violation.sentence)
+        .or_else(|| refusals::of_each_request(world, names))
 }
 
 fn intervals(faults: &[Window]) -> Vec<Interval> {

@@ -139,8 +139,21 @@ fn some_list_has_to_show_a_commit() {
     for nothing in ["{}", r#"{"k":null}"#, r#"{"k":0}"#, r#"{"k":-1}"#] {
         let ignored = [vec![commit(4)], lists(nothing, REQUESTS_MIN)].concat();
         assert!(judge(StoresCommits, ignored.clone()).starts_with("commits are not stored"), "{nothing}");
-        assert_eq!(judge(StoresCommits, [ignored, lists(r#"{"k":4}"#, 1)].concat()), "");
+        assert_eq!(judge(StoresCommits, [ignored, lists(r#"{"k":4}"#, REQUESTS_MIN)].concat()), "");
     }
+}
+
+#[test]
+fn most_lists_have_to_show_the_last_commit_of_their_client() {
+    let history = |commits: &[Invocation]| [commits, &lists(r#"{"k":2}"#, REQUESTS_MIN)].concat();
+    let first_is_kept = history(&[commit(2), commit(7)]);
+    assert!(judge(StoresCommits, first_is_kept.clone()).starts_with("later commits are not stored"));
+    let fault = Interval { invoked: second(2), completed: second(3) };
+    assert_eq!(judge_with_faults(StoresCommits, first_is_kept, &[fault]), "");
+
+    let of_other = |offset| Invocation { process: 1, ..commit(offset) };
+    assert_eq!(judge(StoresCommits, history(&[commit(2), of_other(7)])), "", "commits of each client");
+    assert_eq!(judge(StoresCommits, history(&[commit(7), of_other(2)])), "", "the last commit is kept");
 }
 
 #[test]

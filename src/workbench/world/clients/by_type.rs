@@ -21,8 +21,10 @@ pub(crate) struct RequestsByType {
 struct Responses {
     /// Whether a request has succeeded or was refused.
     has_handled: bool,
-    /// The start of the latest request with a response.
+    /// The start of the latest request with a response, or the time of a late response: further requests can wait behind it.
     latest: Instant,
+    /// The same without the [refusals](RequestEnd::is_refusal_by_state) that can precede the work of a handler.
+    latest_other: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +50,7 @@ impl RequestsByType {
         if request.end == RequestEnd::Timeout {
             self.hung.insert((client, msg_id), request);
         } else {
-            self.note_response(&request).has_handled |= request.end.is_handled();
+            self.note_response(&request, request.interval.invoked).has_handled |= request.end.is_handled();
         }
         if !request.end.is_handled() && !self.has_handled(request.node, request.kind) {
             self.failed.push(request);
@@ -56,15 +58,18 @@ impl RequestsByType {
     }
 
     /// Notes a response that no client waits for. If its request has timed out, the node was only slow.
-    pub(super) fn note_late_response(&mut self, client: usize, msg_id: u64) {
+    pub(super) fn note_late_response(&mut self, client: usize, msg_id: u64, now: Instant) {
         if let Some(request) = self.hung.remove(&(client, msg_id)) {
-            self.note_response(&request);
+            self.note_response(&request, now);
         }
     }
 
-    fn note_response(&mut self, request: &EndedRequest) -> &mut Responses {
+    fn note_response(&mut self, request: &EndedRequest, at: Instant) -> &mut Responses {
         let responses = self.responses.entry((request.node, request.kind)).or_default();
-        responses.latest = responses.latest.max(request.interval.invoked);
+        responses.latest = responses.latest.max(at);
+        if !request.end.is_refusal_by_state() {
+            responses.latest_other = responses.latest_other.max(at);
+        }
         responses
     }
 
@@ -83,10 +88,16 @@ impl RequestsByType {
         self.hung.values()
     }
 
-    /// Whether the node of a request has responded to a later request of the same type.
+    /// Whether the node of a request has responded to a later request of the same type, or late to any.
     pub(crate) fn has_later_response(&self, request: &EndedRequest) -> bool {
         let responses = self.responses.get(&(request.node, request.kind));
         responses.is_some_and(|responses| responses.latest > request.interval.invoked)
+    }
+
+    /// Whether all such responses, if there are any, are refusals because of the state of the tested object.
+    pub(crate) fn has_only_later_refusals(&self, request: &EndedRequest) -> bool {
+        let responses = self.responses.get(&(request.node, request.kind));
+        responses.is_none_or(|responses| responses.latest_other <= request.interval.invoked)
     }
 }
 
@@ -98,12 +109,26 @@ impl EndedRequest {
 
 impl RequestEnd {
     /// Whether the request has succeeded, or the node has refused it. With error 0, the node only reports a timeout.
-    const fn is_handled(self) -> bool {
+    pub(crate) const fn is_handled(self) -> bool {
         use ErrorCode as Code;
         !matches!(
             self,
             Self::Timeout
                 | Self::Error(Code::TIMEOUT | Code::NOT_SUPPORTED | Code::MALFORMED_REQUEST | Code::CRASH)
+        )
+    }
+
+    const fn is_refusal_by_state(self) -> bool {
+        use ErrorCode as Code;
+        matches!(
+            self,
+            Self::Error(
+                Code::ABORT
+                    | Code::KEY_DOES_NOT_EXIST
+                    | Code::KEY_ALREADY_EXISTS
+                    | Code::PRECONDITION_FAILED
+                    | Code::TXN_CONFLICT
+            )
         )
     }
 }

@@ -117,22 +117,22 @@ impl Clients {
                     self.probes.note_response(node);
                     return self.handle_expected(cluster, worker, &request, response);
                 }
-                self.note_unexpected(response, next_msg_id - 1, node);
+                self.note_unexpected(response, next_msg_id - 1, node, cluster.now);
             }
-            Role::Init => self.note_unexpected(response, 1, response.node),
-            Role::Closed { sent } => self.note_unexpected(response, sent, response.node),
+            Role::Init => self.note_unexpected(response, 1, response.node, cluster.now),
+            Role::Closed { sent } => self.note_unexpected(response, sent, response.node, cluster.now),
         }
         Ok(())
     }
 
     /// Counts a response of `node` that no client waits for. Its client has sent this many requests.
-    fn note_unexpected(&mut self, response: &Response<'_>, sent: u64, node: usize) {
+    fn note_unexpected(&mut self, response: &Response<'_>, sent: u64, node: usize, now: Instant) {
         let &Response { client, in_reply_to, line, .. } = response;
         if self.unexpected.note(client, sent, in_reply_to, line)
             && let Some(msg_id) = in_reply_to
         {
             self.probes.note_response(node);
-            self.by_type.note_late_response(client, msg_id);
+            self.by_type.note_late_response(client, msg_id, now);
         }
     }
 
