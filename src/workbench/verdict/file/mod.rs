@@ -21,8 +21,8 @@ const LISTED_MAX: usize = 5;
 /// Maximum number of groups of errors. Further errors are only counted.
 const GROUPS_MAX: usize = 1_000;
 
-const UNCHECKED_TIES: &str =
-    "a client's operations have equal times, which makes the search for their order long: record more precise times";
+const UNCHECKED_TIES: &str = "a client's operations have equal times, which makes the search for their order long: \
+    record more precise times";
 
 impl Judgement {
     /// Checks all histories of a file. Returns the index of the first one with the worst verdict, and its judgement.
