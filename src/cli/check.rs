@@ -16,7 +16,7 @@ use crate::cli::print::progress::with_lines;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_summary, full_lines, meaning};
-use crate::cli::print::terminal::{invalid, print, print_note, print_styled, verdict_status, with_flag};
+use crate::cli::print::terminal::{exit_status, invalid, print, print_note, print_styled, with_flag};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
@@ -173,14 +173,14 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         })?;
     }
 
-    let verdict = worst.judgement.verdict;
+    let decision = worst.judgement.decision();
     if let Some(folder) = &args.report {
         let title = args.file.display().to_string();
         let Checked { history, judgement, .. } = worst;
         let protect = |name: &str| protect_report(folder, name);
         report::write_recorded(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
     }
-    Ok(ExitCode::from(verdict_status(verdict)))
+    Ok(exit_status(decision, false))
 }
 
 fn progress(workload: &dyn Workload) -> String {
@@ -235,7 +235,8 @@ fn lists(judgement: &Judgement) -> impl Iterator<Item = (&'static str, String)> 
 }
 
 fn summary(judgement: &Judgement, label: &str, size: &str) -> Text {
-    let mut text = Text::from_verdict(label, judgement.verdict, verdict_word(judgement.verdict), size);
+    let verdict = judgement.decision().verdict();
+    let mut text = Text::from_verdict(label, verdict, verdict_word(verdict), size);
     for (label, items) in lists(judgement) {
         text.push(format_args!("  {label}: {items}"));
     }
@@ -249,7 +250,8 @@ fn summary(judgement: &Judgement, label: &str, size: &str) -> Text {
 
 fn brief(mut screen: Screen, judgement: &Judgement, label: &str, size: &str) -> Text {
     let (mut verdict, mut references) = (screen.blank(), screen.blank());
-    verdict.verdict(label, judgement.verdict, verdict_word(judgement.verdict), size);
+    let decided = judgement.decision().verdict();
+    verdict.verdict(label, decided, verdict_word(decided), size);
     let (finding, lines) = judgement.lines();
     if let Some((meaning, command)) = finding.map(|finding| meaning(&program_name(), finding)) {
         references.line("");

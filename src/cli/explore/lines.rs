@@ -12,7 +12,6 @@ use crate::workbench::explore::search::{
 use crate::workbench::grade::Task;
 use crate::workbench::program::{describe_steps, describe_unsent};
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::lin_kv::refusals::UNCHECKED_REFUSALS;
 
 /// The line of a valid search with `--check-determinism`.
 pub(super) const COMPARED: &str = "  compared two runs of each seed, and found no difference";
@@ -78,10 +77,12 @@ pub(super) fn without_clients(findings: &Findings) -> Option<String> {
     Some(format!("  {} had fewer clients than nodes, so some nodes got no request", counted(seeds, "seed")))
 }
 
-/// Returns the last lines of a valid search.
+/// Returns the last lines of a search in which no seed has failed.
 pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     let label = task.map(|task| format!("task {}: ", task.name)).unwrap_or_default();
-    findings.gaps.lines().map(|line| format!("{label}{line}")).collect()
+    let is_shown = findings.verdict() == Verdict::Valid || findings.gaps.first_blocking().is_some();
+    let lines = findings.gaps.lines().map(|line| format!("{label}{line}")).chain(findings.gaps.help());
+    lines.filter(|_| is_shown && findings.failures.count() == 0).collect()
 }
 
 /// Counts the responses that a workload program has checked, and its requests that were not sent.
@@ -90,13 +91,11 @@ pub(super) fn steps(findings: &Findings) -> impl Iterator<Item = String> {
     lines.into_iter().flatten().map(|line| format!("  {line}"))
 }
 
-/// Describes what a search could not check: effects that most seeds have not shown, and refusals beyond the limit.
+/// Describes the effects that most seeds have not shown.
 pub(super) fn unchecked(findings: &Findings) -> impl Iterator<Item = String> {
-    let effects = findings.unobserved().map(|(effect, seeds)| {
+    findings.unobserved().map(|(effect, seeds)| {
         format!("never observed in {seeds} of {}: {effect}", counted(findings.seeds, "seed"))
-    });
-    let limit = || format!("{UNCHECKED_REFUSALS} in some seeds: the check reached its limit");
-    effects.chain(findings.has_unchecked_refusals.then(limit))
+    })
 }
 
 /// Lists the kinds of failures, the most frequent first.
@@ -158,8 +157,8 @@ pub(super) fn no_failure(findings: &Findings) -> String {
     };
     if findings.verdict() == Verdict::Valid {
         format!("no seed failed: {} of {seeds} are valid{}", seeds - unknown, short(", and"))
-    } else if let Some(gap) = findings.endless_messages() {
-        format!("no seed failed, but the result is UNKNOWN: {gap}")
+    } else if let Some(gap) = findings.gaps.first_blocking() {
+        format!("no seed failed, but the result is UNKNOWN: {}", gap.name())
     } else {
         format!(
             "no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown{}",
@@ -225,21 +224,6 @@ mod tests {
             merged.add_shard(serde_json::from_value(shard).unwrap());
         }
         assert!(outside_peers(&merged).unwrap().contains("[::1]:25 (TCP), …; --hosts"));
-    }
-
-    #[test]
-    fn unchecked_refusals_of_one_shard_get_a_line() {
-        let mut merged = findings();
-        assert_eq!(unchecked(&merged).count(), 0);
-        for is_unchecked in [true, false] {
-            let mut shard = findings();
-            shard.has_unchecked_refusals = is_unchecked;
-            merged.add_shard(serde_json::from_value(json!(shard)).unwrap());
-        }
-        assert_eq!(
-            unchecked(&merged).collect::<Vec<_>>(),
-            ["errors 20 and 22 are not fully checked in some seeds: the check reached its limit"]
-        );
     }
 
     #[test]

@@ -28,17 +28,18 @@ use super::job::search::{Search, complete_faults};
 use super::job::search_args::ExploreArgs;
 use super::print::junit;
 use super::print::progress::with_progress_lines;
-use super::print::terminal::{strict_status, verdict_status};
+use super::print::terminal::exit_status;
 use super::print::text::Text;
 use super::store::{Store, clean};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
-    Coverage, DIFFERENCE, DataFolder, Findings, Found, PREPARATION_SEED, Runner, Seeds, search,
+    Coverage, DIFFERENCE, Findings, FirstRun, Found, PREPARATION_SEED, Runner, Seeds, search,
 };
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::text::flag::{FAULT, NEMESIS, SUMMARY};
+use crate::workbench::verdict::decision::decide;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::{interrupt, program};
 
@@ -93,8 +94,10 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         if let Some(help) = output.help().filter(|_| conclusion.verdict == Verdict::Invalid) {
             conclusion.reason = format!("{}\n{help}", conclusion.reason);
         }
-        if conclusion.verdict == Verdict::Valid && check_signal().is_ok() {
-            print_lines(args, &lines::gaps(&findings, search.task.as_ref()))?;
+        if conclusion.verdict != Verdict::Invalid && check_signal().is_ok() {
+            let gaps = lines::gaps(&findings, search.task.as_ref());
+            print_lines(args, &gaps)?;
+            conclusion.reason = [vec![conclusion.reason], gaps].concat().join("\n");
         }
         Ok(conclusion)
     });
@@ -124,7 +127,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
 
     let verdict = conclusion?.verdict;
     args.output.browser.open();
-    written.map(|()| strict_status(verdict_status(verdict), args.output.strict, !findings.gaps.is_empty()))
+    written.map(|()| exit_status(decide([(verdict, &findings.gaps)]), args.output.strict))
 }
 
 /// The verdict of a search, and its reason.
@@ -164,13 +167,13 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };
     let search = || {
-        let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
-            Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
+        let first_run = match complete_faults(args, &runner, &mut seeds.swarm) {
+            Err(_) if interrupt::signal().is_some() => FirstRun::default(),
             checked => checked?,
         };
         let is_shortened =
             with_progress_lines(&output.progress, || preparation::prepare(&runner, output, &mut seeds))?;
-        match search_and_print(&runner, output, saved, &seeds, data_folder, findings)? {
+        match search_and_print(&runner, output, saved, &seeds, first_run, findings)? {
             Conclusion { verdict: Verdict::Valid, .. } if is_shortened => {
                 Err(io::Error::other(SHORT_TEST_PASSED))
             }
@@ -185,7 +188,7 @@ fn search_and_print(
     output: &Output<'_>,
     saved: Saved,
     seeds: &Seeds,
-    data_folder: DataFolder,
+    FirstRun { data_folder, failed }: FirstRun,
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
     let args = output.args;
@@ -198,7 +201,8 @@ fn search_and_print(
     let mut options = args.search_options(seeds.swarm.fixed.seed, runner.driver());
     // The first report shows whether this is still the last failure.
     options.reports_simulated_failures |= output.last.is_some();
-    let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
+    let found =
+        with_progress_lines(&output.progress, || search(runner, seeds, failed, options, output, findings));
     output.progress.finish_and_clear();
     let found = found?;
 
@@ -272,7 +276,7 @@ fn reduce_all(
             Found::Endless { seed, summary } => {
                 print_line(args, &format!("seed {seed}: nodes send without end"))?;
                 summary.map_or(Ok(()), |summary| print_text(args, &summary))?;
-                reasons.extend(findings.endless_messages().map(ToString::to_string));
+                reasons.push(format!("seed {seed}: nodes send without end"));
             }
             Found::Failure { failure, summary } => {
                 verdict =

@@ -10,7 +10,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::driver::check_driver;
 use crate::cli::job::further_tests::gap_of_plan;
 use crate::cli::job::plan_folder;
-use crate::cli::job::plans::{is_saved_failure, plan_files, read_plan};
+use crate::cli::job::plans::{BY_CHANCE, is_saved_failure, plan_files, read_plan};
 use crate::cli::job::search::note_failed_task;
 use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
@@ -111,9 +111,6 @@ pub(super) fn run(
             findings.gaps.extend(replay.gap());
             output.progress.suspend(|| print_line(args, &format!("{}: {replay}", name(&file))))?;
         }
-        if tried.verdict == Verdict::Valid && !output.program.is_virtual {
-            findings.gaps.add(GapKind::ByChance);
-        }
         let Some(failure) = &tried.failure else { continue };
 
         let (references, summary) =
@@ -132,6 +129,9 @@ pub(super) fn run(
         if ran + skipped.len() > 0 {
             let unknown = if unknown > 0 { format!(" ({unknown} unknown)") } else { String::new() };
             print_line(args, &format!("saved failures: {ran} ran{unknown}, {} skipped", skipped.len()))?;
+        }
+        if ran > unknown + failures.len() && !output.program.is_virtual {
+            print_note(&BY_CHANCE);
         }
         if args.job.logging.verbose {
             for (file, _) in &skipped {

@@ -9,7 +9,8 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::{BUILT_IN, Conversation, Suite, SuiteError, Task};
 use crate::workbench::text::file_error::toml_error;
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap_kind::GapKind;
 
 const SUITE_MEBIBYTES_MAX: usize = 4;
 
@@ -24,7 +25,7 @@ impl Checked<'_> {
     pub(super) fn gaps(&self) -> Gaps {
         let mut gaps = self.test.as_ref().map(|test| test.gaps.clone()).unwrap_or_default();
         if !self.task.conversations.iter().all(Conversation::checks_output) {
-            gaps.add(Gap::UncheckedConversation);
+            gaps.add(GapKind::UncheckedConversation);
         }
         gaps
     }

@@ -26,6 +26,7 @@ use crate::workbench::text::flag::{
     RULES, SEED, SEEDS, SIM, STORE, SUBMISSIONS, TASK, TASK_TESTS, TEST_TIMEOUT,
 };
 use crate::workbench::verdict::combined::Combined;
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::mistake::Mistake;
@@ -221,7 +222,7 @@ impl Attempt<'_> {
         command
     }
 
-    /// Runs tests in one process, and returns their outcomes in the order in which they have ended.
+    /// Runs tests in one process, and returns their outcomes: the passes, and then the worst other one.
     fn run_batch(
         &self,
         test: &Test,
@@ -314,6 +315,8 @@ impl Attempt<'_> {
         if let Some(mistake) = outcomes.iter_mut().find_map(|outcome| outcome.program_error.take()) {
             return Err(mistake.into());
         }
+        // After an unknown test, a second one can have run again alone and failed.
+        outcomes.sort_by_key(|outcome| (!outcome.is_passed(), outcome.decision() != Decision::Failed));
         if outcomes.len() < count && outcomes.iter().all(Outcome::is_passed) {
             return Err(io::Error::other(format!("the test could not run: {}", first_error(&output))));
         }

@@ -17,6 +17,7 @@ use crate::workbench::text::flag::Flag;
 use crate::workbench::text::format::list;
 use crate::workbench::text::text_file::EncodingError;
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 
 /// Maximum files that a note names.
 const NAMES_MAX: usize = 10;
@@ -85,7 +86,10 @@ pub(in crate::cli) fn skipped(flag: Flag, folder: &Path, paths: &[PathBuf]) -> O
         let others = names.split_off(NAMES_MAX);
         names.push(format!("{} more", others.len()));
     }
-    Some(Gap::SkippedPlans { flag: format!("{flag} {}", quoted(folder.as_os_str())), names: list(names) })
+    Some(Gap::new(
+        GapKind::SkippedPlans,
+        format!("{flag} {} skips {}", quoted(folder.as_os_str()), list(names)),
+    ))
 }
 
 /// Whether a path is a plan, or a folder with one.

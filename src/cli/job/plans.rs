@@ -17,6 +17,10 @@ use crate::workbench::workload::Workload;
 use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::Plan;
 
+/// The note after a failure has passed in real time.
+pub(in crate::cli) const BY_CHANCE: &str =
+    "in real time, a test can pass by chance although the bug is still there: repeat it a few times";
+
 /// The plan of a report has up to a million operations.
 pub(super) const PLAN_MEBIBYTES_MAX: usize = 256;
 

@@ -25,7 +25,6 @@ use crate::workbench::text::flag::{
     BIN, Flag, JOBS, NO_SIM, NODE_ARGS, PLAN, POSITIONAL, Role, SEED, SIM, TASK, TIME_LIMIT,
 };
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::verdict::{effects, purpose};
 use crate::workbench::workload;
 use crate::workbench::world::World;
@@ -150,12 +149,19 @@ impl<'a> Job<'a> {
         let own_program = line.programs().of(plan.workload.name());
         let flags = own_program.map_or_else(|| flags.clone(), |path| flags.with(BIN, path));
 
+        let is_saved = matches!(source, TestSource::Plan { report: None })
+            && flags.value(PLAN).is_some_and(|file| plans::is_saved_failure(Path::new(file), &plan));
         Ok(Self {
             short_time_limit: short_time_limit.filter(|&limit| limit < plan.settings.time_limit),
             repeated_seed: None,
-            may_pass_by_chance: matches!(&source, TestSource::Plan { report: Some(report) } if report.has_failed_in_real_time()),
-            is_saved: matches!(source, TestSource::Plan { report: None })
-                && flags.value(PLAN).is_some_and(|file| plans::is_saved_failure(Path::new(file), &plan)),
+            may_pass_by_chance: match &source {
+                TestSource::Plan { report: Some(report) } => report.has_failed_in_real_time(),
+                TestSource::Plan { report: None } => {
+                    !program.is_virtual && (is_saved || plan.origin.is_from_search())
+                }
+                TestSource::Flags | TestSource::Exercise => false,
+            },
+            is_saved,
             seeds: TestSeeds::new(count, &plan, &program, &flags),
             program,
             plan,
@@ -206,11 +212,6 @@ impl<'a> Job<'a> {
         }
         gaps.extend(Gaps::of_plan(&self.plan, || self.program.has_race_detector()));
         gaps.extend(self.gap_of_seeds(line));
-        let repeats_failure =
-            self.is_saved || (self.earlier().is_none() && self.plan.origin.is_from_search());
-        if repeats_failure && !self.program.is_virtual {
-            gaps.add(GapKind::ByChance);
-        }
         gaps
     }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 use std::{fs, io};
 
 use crate::workbench::report::junit::{self, Case, CaseOutcome};
-use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::report::outcome::{FirstRun, Outcome};
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::line::Line;
 
@@ -39,11 +40,21 @@ pub(in crate::cli) fn outcome(ended: &Outcome, footer: Option<String>) -> CaseOu
         || reasons.cloned().collect(),
         |reason| [reason].into_iter().chain(ended.lines.of_limits().map(Line::full)).collect(),
     );
-    let lines = reasons.into_iter().chain(ended.lines.leads()).chain(footer);
+    let reasons = match ended.blocking_gap() {
+        Some(_) => ended.gaps.lines().chain(ended.gaps.help()).collect(),
+        None => reasons,
+    };
+    let first_run = ended.first_run.iter().flat_map(|FirstRun { verdict, reason, .. }| {
+        [
+            format!("first run, beside other tests: {}: {reason}", verdict.name()),
+            format!("second run: {}", ended.verdict.name()),
+        ]
+    });
+    let lines = reasons.into_iter().chain(ended.lines.leads()).chain(first_run).chain(footer);
     let text = lines.collect::<Vec<_>>().join("\n");
-    match ended.verdict {
-        _ if ended.is_passed() => CaseOutcome::Passed,
-        Status::Valid | Status::Invalid => CaseOutcome::Failed(text),
-        verdict => CaseOutcome::Error(format!("{}: {text}", verdict.name())),
+    match ended.decision() {
+        Decision::Passed | Decision::Warned => CaseOutcome::Passed,
+        Decision::Failed => CaseOutcome::Failed(text),
+        Decision::Unknown => CaseOutcome::Error(format!("{}: {text}", ended.status().name())),
     }
 }

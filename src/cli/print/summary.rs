@@ -45,7 +45,7 @@ impl Summary<'_> {
             *command = format!("{} test --last", self.program);
         }
         let mut references = screen.blank();
-        if self.outcome.verdict != Status::Valid {
+        if self.outcome.status() != Status::Valid {
             references.line("");
         }
         for (label, text) in [self.meaning(), self.events(), repeat, self.page()].into_iter().flatten() {
@@ -68,9 +68,9 @@ impl Summary<'_> {
     }
 
     fn verdict(&self) -> (String, Verdict, String) {
-        let Outcome { verdict, workload, .. } = self.outcome;
+        let (verdict, workload) = (self.outcome.status(), &self.outcome.workload);
         let word =
-            if *verdict == Status::Valid { verdict.name().to_owned() } else { verdict.name().to_uppercase() };
+            if verdict == Status::Valid { verdict.name().to_owned() } else { verdict.name().to_uppercase() };
         (format!("{}: ", workload.name), verdict.verdict(), word)
     }
 
@@ -81,7 +81,7 @@ impl Summary<'_> {
     fn events(&self) -> Option<(&'static str, String)> {
         let Outcome { verdict, failure, wrong_operations, moment, .. } = self.outcome;
         let has_path = moment.as_ref().is_some_and(|moment| moment.is_path);
-        if *verdict == Status::Valid && !has_path {
+        if self.outcome.status() == Status::Valid && !has_path {
             return None;
         }
         let folder = self.folder?;

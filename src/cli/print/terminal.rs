@@ -12,6 +12,7 @@ use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::flag::Flag;
 use crate::workbench::text::format::printable;
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::NOT_VERIFIED;
 use crate::workbench::workload::mistake::Mistake;
 
@@ -35,13 +36,13 @@ pub(in crate::cli) const fn verdict_status(verdict: Verdict) -> u8 {
     }
 }
 
-/// Returns the exit status of a command, which `--strict` raises for a pass with a gap. Prints that reason.
-pub(in crate::cli) fn strict_status(status: u8, is_strict: bool, has_gap: bool) -> ExitCode {
-    if status == 0 && is_strict && has_gap {
+/// Returns the exit status of a command. If `--strict` raises it, prints that reason.
+pub(in crate::cli) fn exit_status(decision: Decision, is_strict: bool) -> ExitCode {
+    if decision == Decision::Warned && is_strict {
         print_error(&format_args!("the pass is {NOT_VERIFIED}, so --strict gives exit status 2"));
         return verdict_status(Verdict::Unknown).into();
     }
-    status.into()
+    verdict_status(decision.verdict()).into()
 }
 
 /// Writes machine-readable output to stdout.

@@ -1,145 +1,86 @@
-//! Whether the tests that ran beside a test in real time can have caused its result.
-//!
-//! They share the CPU, ports and files. Any other wrong result is evidence, which a second run could lose by chance.
+//! What becomes of a test in real time that has not passed beside other tests. They share the CPU, ports and files.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::fs::{self, Metadata};
-use std::os::fd::{AsFd as _, BorrowedFd};
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
-use std::time::SystemTime;
-use std::{env, io, iter};
+use std::path::PathBuf;
 
 use super::pending::Judged;
-use crate::cli::job::test::Job;
+use crate::workbench::checker::Verdict;
+use crate::workbench::grade::Task;
 use crate::workbench::report::Report;
+use crate::workbench::report::outcome::{FirstRun, Outcome, Status};
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 
-/// Maximum files and folders that are checked for changes. The upper folders come first.
-const ENTRIES_MAX: usize = 10_000;
+/// The text of `EADDRINUSE`, which each runtime prints.
+const PORT_IS_TAKEN: &str = "address already in use";
 
-/// Folders that interpreters and editors change.
-const IGNORED: [&str; 4] = ["__pycache__", "node_modules", "target", ".git"];
+const SHARED_STATE: &str = "if your nodes share a file or a database between tests, pass --jobs 1";
 
-/// The tests of a task that have run side by side since one time.
-pub(super) struct Neighbours<'a> {
-    pub(super) job: &'a Job<'a>,
-    pub(super) store: &'a Path,
-    pub(super) since: SystemTime,
+/// A run whose test has to run again.
+pub(super) struct Disturbed {
+    pub(super) run: FirstRun,
+    /// The folder of its report, if its nodes have started.
+    pub(super) folder: Option<PathBuf>,
+    /// Whether the run counts too. Otherwise the next one replaces it.
+    pub(super) shows_fault: bool,
+    /// Whether it is invalid, and its number of wrong operations. A clear failure is the most likely to repeat.
+    pub(super) weight: (bool, usize),
 }
 
-/// A result that the neighbours of a test can have caused.
-pub(super) struct Doubt {
-    /// What is wrong with the test, such as `missed a limit`.
-    pub(super) problem: String,
-    /// Whether only a changed file speaks for the nodes. Another program, such as `tee`, can have written it.
-    pub(super) rests_on_files: bool,
-}
-
-impl Doubt {
-    pub(super) const fn new(problem: String) -> Self {
-        Self { problem, rests_on_files: false }
-    }
-}
-
-impl Neighbours<'_> {
-    /// Returns `None` if the result of a test counts. Earlier tests have already shown the `known` gaps.
-    pub(super) fn doubt(&self, judged: &Judged, known: &Gaps) -> Option<Doubt> {
+impl Disturbed {
+    /// Returns `None` if a run needs no second one. Earlier tests have already shown the `known` gaps.
+    pub(super) fn of(
+        judged: &Judged,
+        report: &Report<'_>,
+        task: Option<&Task>,
+        known: &Gaps,
+    ) -> Option<Self> {
         let Judged { world, results, ending, .. } = judged;
         if !world.waits().ran_beside_others {
             return None;
         }
-        if let Some(error) = &ending.cut_short {
-            return Some(Doubt::new(format!("ended early ({error})")));
-        }
+        let mut outcome = Outcome::of(report);
+        let task = task.filter(|_| outcome.verdict == Status::Valid);
+        task.inspect(|task| task.check_rules(report, &mut outcome));
+        let late = Gap::of_late_response(world).filter(|gap| !known.contains(gap));
+        let reason = outcome.reason().or_else(|| late.map(|gap| gap.line()))?;
 
-        let (problem, may_be_of_machine) = if let Some(main) = results.main_finding(world) {
-            (format!("was {} ({})", results.verdict.name(), main.name), results.may_be_of_neighbours(world))
-        } else if self.job.task.as_ref()?.task.misses_limit(&Report::new(world, results, "")) {
-            ("missed a limit".to_owned(), true)
+        let gaps = outcome.gaps.sentences();
+        let mut texts = outcome.explanations.iter().chain(&gaps).chain(&ending.last_words);
+        let shows_fault = if texts.any(|text| text.to_lowercase().contains(PORT_IS_TAKEN)) {
+            false
+        } else if ending.cut_short.is_some() {
+            results.verdict == Verdict::Invalid && world.is_abandoned()
         } else {
-            // A busy machine causes the other gaps of a run, but no exception that the journal does not excuse.
-            let may_be_of_machine =
-                |gap: &Gap| !matches!(gap, Gap::Exception(..)) || world.waits().has_connected_nodes;
-            let gaps = results.gaps.iter().cloned().chain(Gap::of_late_response(world));
-            let gap = gaps.filter(|gap| !known.contains(gap)).min_by_key(|gap| !may_be_of_machine(gap))?;
-            (format!("had the gap \"{gap}\""), may_be_of_machine(&gap))
+            // A lack of CPU time causes retries too.
+            let is_busy = !(world.waits().stalls.is_empty() && world.starved_nodes().is_empty());
+            let is_slow = || is_busy || task.is_some_and(|task| task.misses_only_latencies(report));
+            !results.shows_no_fault()
+                || outcome.fails_requirement
+                || (outcome.task_failure.is_some() && !is_slow())
         };
-        (may_be_of_machine || self.have_changed_files())
-            .then_some(Doubt { problem, rests_on_files: !may_be_of_machine })
+        let verdict = if outcome.task_failure.is_some() { Status::Invalid } else { outcome.status() };
+        let weight = (verdict == Status::Invalid, outcome.wrong_operations.len());
+        Some(Self { run: FirstRun { verdict, reason, report: None }, folder: None, shows_fault, weight })
     }
 
-    /// Whether anything has changed in the current folder, or in a temporary file or folder that has the name of a node.
-    fn have_changed_files(&self) -> bool {
-        let nodes: Vec<_> = self.job.plan.settings.node_numbers().map(|node| format!("n{node}")).collect();
-        let names_node = |entry: &fs::DirEntry| {
-            let name = entry.file_name();
-            name.to_string_lossy()
-                .split(|c: char| !c.is_alphanumeric())
-                .any(|word| nodes.iter().any(|node| node == word))
-        };
-        let folders = BTreeSet::from([env::temp_dir(), PathBuf::from("/tmp")]);
-        let temporary =
-            folders.iter().flat_map(fs::read_dir).flat_map(|entries| entries.flatten().take(ENTRIES_MAX));
-
-        let mut paths =
-            iter::once(PathBuf::from(".")).chain(temporary.filter(names_node).map(|entry| entry.path()));
-        paths.any(|path| has_changed_since(&path, self.since, self.store))
+    /// Returns the run of nodes that could not start. The system can limit the number of processes.
+    pub(super) const fn without_start(reason: String) -> Self {
+        Self {
+            run: FirstRun { verdict: Status::Incomplete, reason, report: None },
+            folder: None,
+            shows_fault: false,
+            weight: (false, 0),
+        }
     }
-}
 
-/// Whether a file or anything in a folder has changed, except the `store` and the output of this process.
-fn has_changed_since(folder: &Path, since: SystemTime, store: &Path) -> bool {
-    let identity = |file: Metadata| (file.dev(), file.ino());
-    let of_stream = |stream: BorrowedFd<'_>| fs::File::from(stream.try_clone_to_owned()?).metadata();
-    let own = [fs::metadata(store), of_stream(io::stdout().as_fd()), of_stream(io::stderr().as_fd())];
-    let own: Vec<_> = own.into_iter().flatten().map(identity).collect();
-
-    let (mut queue, mut entries_left) = (VecDeque::from([PathBuf::from(folder)]), ENTRIES_MAX);
-    while let Some(path) = queue.pop_front() {
-        let Ok(file) = fs::symlink_metadata(&path) else { continue };
-        if own.contains(&identity(file.clone())) {
-            continue;
-        }
-        let entries =
-            file.is_dir().then(|| fs::read_dir(&path).ok()).flatten().into_iter().flatten().flatten();
-        let (ignored, entries): (Vec<_>, Vec<_>) = entries
-            .take(entries_left)
-            .partition(|entry| IGNORED.iter().any(|name| entry.file_name() == *name));
-
-        // The creation of an ignored folder changes its parent.
-        let is_new = |file: &Metadata| file.modified().is_ok_and(|modified| modified > since);
-        if is_new(&file) && !ignored.iter().any(|entry| entry.metadata().is_ok_and(|file| is_new(&file))) {
-            return true;
-        }
-        entries_left -= entries.len();
-        queue.extend(entries.iter().map(fs::DirEntry::path));
+    pub(super) fn describe(&self, seed: u64) -> String {
+        format!("seed {seed} was {} beside other tests: {}", self.run.verdict.name(), self.run.reason)
     }
-    false
-}
 
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    #[test]
-    fn only_a_file_outside_the_store_and_within_the_limit_counts() {
-        let root = env::temp_dir().join(format!("messenger-changes-{}", std::process::id()));
-        let since = SystemTime::now() + Duration::from_secs(1_000);
-        let has_changed_after = |name: &str| {
-            fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
-            fs::File::create(root.join(name)).unwrap().set_modified(since + Duration::from_secs(1)).unwrap();
-            has_changed_since(&root, since, &root.join("store"))
-        };
-        assert!(!has_changed_after("store/a") && !has_changed_after("__pycache__/a"));
-        assert!(has_changed_after("data/n0/log"));
-
-        for number in 0..ENTRIES_MAX {
-            fs::File::create(root.join(number.to_string())).unwrap();
-        }
-        assert!(!has_changed_after("data/n0/log"));
-        fs::remove_dir_all(&root).unwrap();
+    /// Returns the gap that the second run has if it is valid.
+    pub(super) fn gap(&self, seed: u64) -> Option<Gap> {
+        let report = self.run.report.as_ref().map(|page| format!("; report: {page}")).unwrap_or_default();
+        let text = format!("{}{report}; alone it was valid, so {SHARED_STATE}", self.describe(seed));
+        self.shows_fault.then(|| Gap::new(GapKind::FailedRun, text))
     }
 }

@@ -22,7 +22,7 @@ use super::job::task::{Exercise, SUITE, test_count};
 use super::job::test::Job;
 use super::job::test_args::TestArgs;
 use super::print::junit;
-use super::print::terminal::{print, strict_status, verdict_status};
+use super::print::terminal::{NO_VERDICT, exit_status, print};
 use super::print::text::Text;
 use super::store::{Store, clean};
 use crate::reactor;
@@ -72,7 +72,11 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
     if status.is_ok() {
         args.output.browser.open();
     }
-    Ok(strict_status(status?, args.output.strict, !runner.gaps.is_empty()))
+    Ok(if status? == NO_VERDICT {
+        NO_VERDICT.into()
+    } else {
+        exit_status(runner.decision(), args.output.strict)
+    })
 }
 
 /// Runs jobs until one fails, and returns the last exit status.
@@ -166,7 +170,7 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise, runner: &Runner<'_>) -> Text {
 
 /// Returns the end of the last line of an exercise in real time, if flags have left out some of its tests.
 fn left_out(job: &Job<'_>, exercise: &Exercise) -> Option<String> {
-    let (ran, all, number) = (job.count(), test_count(&exercise.task, true), exercise.task.number());
+    let (ran, all, number) = (job.count(), test_count(&exercise.task), exercise.task.number());
     (exercise.is_of_course && !job.program.is_virtual && ran < all)
         .then(|| format!("; {ran} of {all} tests ran, `test --task {number}` runs them all"))
 }
@@ -187,7 +191,7 @@ fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     Ok(status)
 }
 
-/// Runs each plan, also after a failure, and returns the worst exit status.
+/// Runs each plan, also after a failure, and returns the highest exit status.
 fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result<u8> {
     if jobs.len() > 1 {
         runner.scope = Scope::Folder;
@@ -217,8 +221,5 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
     }
     runner.announce(&total)?;
     failed.iter().try_for_each(|line| runner.announce(line))?;
-    // From best to worst: passed, unknown, then the others by status. The plain maximum would rank an unknown
-    // test above an invalid one.
-    let unknown = verdict_status(Verdict::Unknown);
-    Ok(statuses.into_iter().max_by_key(|&status| (status != 0, status != unknown, status)).unwrap_or(0))
+    Ok(statuses.into_iter().max().unwrap_or(0))
 }

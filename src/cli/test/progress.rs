@@ -57,7 +57,7 @@ impl Overview {
             scope.spawn(move || {
                 loop {
                     match notes.recv_timeout(std::time::Duration::from_millis(UPDATE_INTERVAL_MS)) {
-                        Ok(note) => self.bar.suspend(|| print_note(&note)),
+                        Ok(note) => self.note(&note),
                         Err(RecvTimeoutError::Timeout) => self.update(),
                         Err(RecvTimeoutError::Disconnected) => return,
                     }
@@ -65,6 +65,10 @@ impl Overview {
             });
             with_progress_lines(&self.bar, || run(sender));
         });
+    }
+
+    pub(super) fn note(&self, note: &str) {
+        self.bar.suspend(|| print_note(&note));
     }
 
     /// Prints the end of a test, and returns its exit status.

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use super::points::Points;
 use super::{Mismatch, Task};
+use crate::workbench::checker::Verdict;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::verdict::decision::{Decision, decide};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::{Kind, Line, Lines};
 
@@ -51,8 +53,12 @@ impl Table<'_> {
         gaps
     }
 
+    pub(crate) fn decision(&self) -> Decision {
+        decide(self.rows.iter().flat_map(|row| &row.tasks).map(|graded| (graded.verdict(), &graded.gaps)))
+    }
+
     pub(crate) fn is_passed(&self) -> bool {
-        self.rows.iter().all(|row| row.passed() == self.tasks.len())
+        self.decision().is_pass()
     }
 
     pub(crate) fn points_max(&self) -> Points {
@@ -89,8 +95,18 @@ impl Row<'_> {
 }
 
 impl Graded<'_> {
+    /// The verdict without the gaps. A program that cannot run, or does not end, has failed.
+    fn verdict(&self) -> Verdict {
+        let has_verdict = self.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
+        match self.outcome {
+            CaseOutcome::Error(_) if has_verdict => Verdict::Unknown,
+            CaseOutcome::Error(_) | CaseOutcome::Failed(_) => Verdict::Invalid,
+            CaseOutcome::Passed | CaseOutcome::Unverified(_) | CaseOutcome::Noted(_) => Verdict::Valid,
+        }
+    }
+
     pub(crate) fn is_passed(&self) -> bool {
-        self.outcome.is_passed()
+        decide([(self.verdict(), &self.gaps)]).is_pass()
     }
 
     pub(crate) fn points(&self) -> Points {

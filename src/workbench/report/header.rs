@@ -8,6 +8,7 @@ use super::outcome::{Outcome, Status};
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::text::format::{counted, printable};
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::NOT_VERIFIED;
 use crate::workbench::verdict::line::{Kind, Line, Lines};
 use crate::workbench::workload::Picture;
@@ -33,11 +34,11 @@ pub(super) fn leads_with_picture(report: &Report<'_>) -> bool {
 }
 
 /// Returns the class and the words for the verdict of a test.
-pub(super) const fn verdict_label(outcome: &Outcome) -> (&'static str, &'static str) {
-    let name = outcome.verdict.name();
+pub(super) fn verdict_label(outcome: &Outcome) -> (&'static str, &'static str) {
+    let name = outcome.status().name();
     if outcome.task_failure.is_some() {
         ("invalid", "task failed")
-    } else if !outcome.gaps.is_empty() {
+    } else if outcome.decision() == Decision::Warned {
         ("unknown", NOT_VERIFIED)
     } else {
         (name, name)
@@ -79,7 +80,12 @@ fn summary(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) ->
             } @else {
                 section.reason {
                     @for line in outcome.gaps.lines() { p.lead { strong { (printable(&line)) } } }
-                    p { "The test is valid, but a wrong node could pass it too." }
+                    @if outcome.is_passed() {
+                        p { "The test is valid, but a wrong node could pass it too." }
+                    } @else {
+                        p { "The checker found no wrong result, but the test has evidence of a fault, so it does not pass." }
+                        @if let Some(help) = outcome.gaps.help() { p { (help) } }
+                    }
                 }
             }
             (bullet_list(&texts(lines, Kind::Note)))

@@ -19,8 +19,9 @@ use crate::workbench::events::moment::Moment;
 use crate::workbench::history::count_successes;
 use crate::workbench::text::format::{millis, with_path};
 use crate::workbench::verdict::combined::Combined;
+use crate::workbench::verdict::decision::{Decision, decide};
 use crate::workbench::verdict::effects::{self, KindEffect};
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::Lines;
 use crate::workbench::workload::mistake::Mistake;
 use crate::workbench::world::Failure;
@@ -36,6 +37,7 @@ pub(crate) struct Outcome {
     /// What has written the report, unless it is a test.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) kind: Option<String>,
+    /// The verdict of the checks. The file has `unknown` in place of `valid` if a gap blocks the pass.
     pub(crate) verdict: Status,
     pub(crate) cut_short: Option<String>,
     pub(crate) workload: Checked,
@@ -106,7 +108,10 @@ pub(crate) struct Outcome {
     /// The path of the page. Only `--json` prints it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) report: Option<String>,
-    /// The reasons why a passed test shows little.
+    /// An earlier run of the test, beside other tests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) first_run: Option<FirstRun>,
+    /// The reasons why a valid test shows little, or does not pass.
     #[serde(flatten, skip_serializing_if = "Gaps::is_empty")]
     pub(crate) gaps: Gaps,
     /// The tests of the task, if this failure is one of several, and its suite is not that of `test --task`.
@@ -132,6 +137,16 @@ pub(crate) struct Outcome {
     /// The fields that only scripts and the limits of tasks read.
     #[serde(flatten, skip_deserializing)]
     figures: Map<String, Value>,
+}
+
+/// The run of a test that other tests can have disturbed.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct FirstRun {
+    pub(crate) verdict: Status,
+    /// Why it has not passed.
+    pub(crate) reason: String,
+    /// The path of its page, if its nodes have started.
+    pub(crate) report: Option<String>,
 }
 
 /// What a test needs apart from its own flags to run its whole task.
@@ -305,17 +320,41 @@ impl Outcome {
     pub(crate) fn json(&self) -> Value {
         let mut json = json!(self);
         json["passed"] = self.is_passed().into();
+        if let Some(gap) = self.blocking_gap() {
+            json["verdict"] = self.status().name().into();
+            json["valid"] = verdict_json(self.status().verdict());
+            json["explanations"] = [gap.line()].iter().chain(&self.explanations).cloned().collect();
+        }
         json
     }
 
-    /// Whether the test is valid, and meets the rules of its task.
-    pub(crate) fn is_passed(&self) -> bool {
-        self.verdict == Status::Valid && self.task_failure.is_none()
+    /// The verdict of the checks and of the rules of the task, without the gaps.
+    pub(crate) fn checked_verdict(&self) -> Verdict {
+        if self.task_failure.is_some() { Verdict::Invalid } else { self.verdict.verdict() }
     }
 
-    /// The verdict, which is invalid if the test fails its task.
-    pub(crate) fn task_verdict(&self) -> Verdict {
-        if self.task_failure.is_some() { Verdict::Invalid } else { self.verdict.verdict() }
+    pub(crate) fn decision(&self) -> Decision {
+        decide([(self.checked_verdict(), &self.gaps)])
+    }
+
+    pub(crate) fn is_passed(&self) -> bool {
+        self.decision().is_pass()
+    }
+
+    /// The gap that is the only reason why the test does not pass.
+    pub(crate) fn blocking_gap(&self) -> Option<&Gap> {
+        self.gaps.first_blocking().filter(|_| self.checked_verdict() == Verdict::Valid)
+    }
+
+    /// The verdict that a command prints for the test, apart from the rules of its task.
+    pub(crate) fn status(&self) -> Status {
+        if self.blocking_gap().is_some() { Status::Unknown } else { self.verdict }
+    }
+
+    /// Returns the first reason why the test does not pass.
+    pub(crate) fn reason(&self) -> Option<String> {
+        let explanation = || self.explanations.first().filter(|_| self.verdict != Status::Valid).cloned();
+        self.task_failure.clone().or_else(|| self.blocking_gap().map(Gap::line)).or_else(explanation)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The notes that a short summary leaves out, because the user cannot act on them. A full summary has them.
 
 use super::gap::{Gap, Gaps};
+use super::gap_kind::GapKind;
 use super::line::{Kind, Lines};
 use super::note::Topic;
 
@@ -19,7 +20,7 @@ impl Lines {
     pub(crate) fn hide_gaps(&mut self, gaps: &Gaps) {
         self.hide(|topic| match topic {
             Topic::Unobserved { effect, has_details: false } => {
-                gaps.contains(&Gap::Unobserved(effect.clone()))
+                gaps.contains(&Gap::new(GapKind::Unobserved, effect))
             }
             _ => false,
         });

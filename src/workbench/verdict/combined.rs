@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::gap::{Gap, Gaps};
+use super::gap_kind::GapKind;
 use super::handling::Handling;
 use super::observed::Observations;
 use crate::workbench::environment::fault::Fault;
@@ -52,15 +53,20 @@ impl Combined {
 
     /// Replaces the gaps that a further test can disprove. `self` has to cover all tests so far.
     pub(crate) fn update(&self, gaps: &mut Gaps) {
-        gaps.retain(|gap| match gap {
-            Gap::Unobserved(_) => self.observed.is_none(),
-            Gap::Unhandled(_) => false,
-            Gap::MissedFault(fault) => !self.has_injected(*fault),
-            _ => true,
+        let injected: Gaps = Fault::EVERY
+            .iter()
+            .copied()
+            .filter(|&fault| self.has_injected(fault))
+            .map(Gap::of_missed_fault)
+            .collect();
+        gaps.retain(|gap| match gap.kind() {
+            GapKind::Unobserved => self.observed.is_none(),
+            GapKind::Unhandled => false,
+            _ => !injected.contains(gap),
         });
         if let Some(observed) = &self.observed {
             let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
-            gaps.extend(missing.cloned().map(Gap::Unobserved));
+            gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
         }
         gaps.extend(self.handling.gaps());
     }
@@ -121,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_named_fault_is_a_gap_until_a_test_has_it() {
-        let named = [Gap::MissedFault(Fault::Kill)];
+        let named = [Gap::of_missed_fault(Fault::Kill)];
         let test = |fault: &str| json!({"faults": {fault: 1}});
         let stored = json!({"gaps": gaps_after(&[test("partition")], &named)});
         assert!(serde_json::from_value::<Gaps>(stored).unwrap().into_iter().eq(named.clone()));

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::calls::CallIndex;
 use super::calls::body::content;
 use super::gap::{Gap, endless_advice};
+use super::gap_kind::GapKind;
 use super::{Reason, Results, hops};
 #[cfg(unix)]
 use crate::time::Duration;
@@ -38,7 +39,10 @@ impl Results {
 
         let is_real_time = world.waits().is_real_time;
         if is_real_time && self.verdict == Verdict::Valid {
-            self.gaps.push(Gap::Endless(format!("{}; {}", flood.reason, endless_advice(self.workload))));
+            self.gaps.push(Gap::new(
+                GapKind::Endless,
+                format!("{}; {}", flood.reason, endless_advice(self.workload)),
+            ));
         } else if is_real_time {
             self.flood = Some(format!("nodes send without end: {}", flood.reason));
         } else if self.verdict == Verdict::Invalid || world.is_abandoned() {
@@ -62,7 +66,7 @@ impl Results {
         let is_limit =
             |failure: &Failure| matches!(failure.kind, FailureKind::Limit(STORM_LIMIT | LOOP_LIMIT));
         let is_endless = self.failure.as_ref().is_some_and(is_limit)
-            || self.gaps.iter().any(|gap| matches!(gap, Gap::Endless(_)));
+            || self.gaps.iter().any(|gap| gap.kind() == GapKind::Endless);
         is_endless.then(|| Gap::of_endless(seed, self.workload))
     }
 

@@ -1,8 +1,8 @@
-//! The reasons why a pass shows little. They are found before a report is written, and each output prints them.
+//! The reasons why a valid test shows little, or does not pass. They are found before a report is written, and each output prints them.
 
 use std::fmt;
 
-use super::gap_kind::{GapKind, Place};
+use super::gap_kind::{Effect, GapKind, Place, Subject};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
@@ -16,70 +16,11 @@ use crate::workbench::world::{Closing, ToClosed, World};
 /// The label of a pass with a gap.
 pub(crate) const NOT_VERIFIED: &str = "not verified";
 
-/// A reason why a wrong node could have passed. [`Gaps`] store its kind and its sentence.
+/// A reason why a wrong node could have a valid test.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Gap {
-    /// The nodes are messenger's own, and no flag has asked for them.
-    OwnNode,
-    SkippedBuild,
-    /// The flag that names a folder of plans, and a list of those that have not run.
-    SkippedPlans {
-        flag: String,
-        names: String,
-    },
-    /// The saved plan in this file has run without a verdict.
-    UnknownPlan(String),
-    NoRaceDetector,
-    ProgramOnPath {
-        submission: String,
-        program: String,
-    },
-    /// These flags change the tests of a task, or leave some out.
-    ChangedTask(String),
-    MissingSeeds,
-    UncheckedConversation,
-    NoOperation,
-    FewClients,
-    LateFault,
-    EmptyPlan,
-    ShortenedPlan,
-    UnstartedOperation,
-    NoSuccess,
-    UnknownSeeds,
-    /// A failure or its repetition has run with random memory addresses.
-    RandomAddresses,
-    /// A failure in virtual time is repeated on a system without it.
-    NoVirtualTime,
-    /// A failure needs more seeds than have run. `command` runs them all.
-    FewSeeds {
-        ran: u64,
-        needed: u64,
-        command: String,
-    },
-    IdleFault {
-        fault: Fault,
-        is_from_search: bool,
-    },
-    /// The description of an error response that contradicts the other results.
-    WrongRefusal(String),
-    /// The description of a response to a client that Maelstrom would have closed.
-    LateResponse(String),
-    /// An effect that no operation has shown, such as `a write`.
-    Unobserved(String),
-    /// The description of a type of request that some nodes have never handled.
-    Unhandled(String),
-    /// The description of a type of request whose last requests hung at some nodes.
-    Stopped(String),
-    /// A kind of fault that `--nemesis` names, and that no seed of a search had.
-    MissedFault(Fault),
-    /// The description of a seed that the checker could not decide.
-    Undecided(String),
-    /// The description of nodes that sent without end.
-    Endless(String),
-    /// The description of an exception in a handler.
-    Exception(String),
-    /// The kind and the sentence of a gap from a file or another process.
-    Recorded(GapKind, String),
+pub(crate) struct Gap {
+    pub(super) kind: GapKind,
+    pub(super) sentence: String,
 }
 
 /// Returns the next step for nodes of this workload that send without end.
@@ -91,17 +32,25 @@ pub(super) fn endless_advice(workload: &str) -> &'static str {
 }
 
 impl Gap {
-    /// Returns the gap that the error responses of a valid history show, or the note that it is unknown.
+    /// Creates a gap whose sentence is the label of its kind, and then `text`.
+    pub(crate) fn new(kind: GapKind, text: impl fmt::Display) -> Self {
+        Self { kind, sentence: format!("{}{text}", kind.label()) }
+    }
+
+    /// Returns the gap that the error responses of a valid history show, or that their check has not finished.
     pub(super) fn of_refusals(
         history: &[Invocation],
         workload: &dyn Workload,
         settings: &Settings,
         names: &Names,
-    ) -> Result<Option<Self>, String> {
+    ) -> Option<Self> {
         if !matches!(workload.properties().form, Form::Registers) {
-            return Ok(None);
+            return None;
         }
-        Ok(lin_kv::refusals::wrong_refusal(history, settings, names)?.map(Self::WrongRefusal))
+        match lin_kv::refusals::wrong_refusal(history, settings, names) {
+            Ok(refusal) => refusal.map(|refusal| Self::new(GapKind::WrongRefusal, refusal)),
+            Err(limit) => Some(Self::new(GapKind::Undecided, limit)),
+        }
     }
 
     /// Returns the gap of a test in which Maelstrom would have stopped reading the output of a node.
@@ -118,73 +67,79 @@ impl Gap {
             // The gap warns of a failure under Maelstrom, which cannot run this test.
             return None;
         }
-        Some(Self::LateResponse(format!(
-            "n{node} responded at {}, after {cause}; Maelstrom then reads nothing more from the node",
-            Seconds(at)
-        )))
+        Some(Self::new(
+            GapKind::LateResponse,
+            format!(
+                "n{node} responded at {}, after {cause}; Maelstrom then reads nothing more from the node",
+                Seconds(at)
+            ),
+        ))
     }
 
     /// Returns the gap of a pass in `ran` seeds, if its failure needs more.
     pub(crate) fn of_seeds(ran: u64, needed: u64, command: impl FnOnce() -> String) -> Option<Self> {
-        (ran < needed).then(|| Self::FewSeeds { ran, needed, command: command() })
+        (ran < needed).then(|| {
+            Self::new(
+                GapKind::FewSeeds,
+                format!("only {ran} of {needed} seeds ran; run them all with: {}", command()),
+            )
+        })
     }
 
-    /// Returns the gap of a seed that the checker could not decide. A wrong history is often the harder one to check.
+    /// Returns the gap of a seed that the checker could not decide.
     pub(crate) fn of_undecided(seed: u64) -> Self {
-        Self::Undecided(format!(
-            "the checker reached a limit or lacked results in seed {seed}, which can hide a bug; use fewer clients, a lower \
+        Self::new(
+            GapKind::Undecided,
+            format!(
+                "the checker reached a limit or lacked results in seed {seed}, which can hide a bug; use fewer clients, a lower \
              rate or more keys"
-        ))
+            ),
+        )
     }
 
     /// Returns the gap of a seed that ended because nodes sent without end.
     pub(crate) fn of_endless(seed: u64, workload: &str) -> Self {
-        Self::Endless(format!("nodes sent without end in seed {seed}; {}", endless_advice(workload)))
+        Self::new(
+            GapKind::Endless,
+            format!("nodes sent without end in seed {seed}; {}", endless_advice(workload)),
+        )
     }
 
-    pub(super) const fn kind(&self) -> GapKind {
-        match self {
-            Self::OwnNode => GapKind::OwnNode,
-            Self::SkippedBuild => GapKind::SkippedBuild,
-            Self::SkippedPlans { .. } => GapKind::SkippedPlans,
-            Self::UnknownPlan(_) => GapKind::UnknownPlan,
-            Self::NoRaceDetector => GapKind::NoRaceDetector,
-            Self::ProgramOnPath { .. } => GapKind::ProgramOnPath,
-            Self::ChangedTask(_) => GapKind::ChangedTask,
-            Self::MissingSeeds => GapKind::MissingSeeds,
-            Self::UncheckedConversation => GapKind::UncheckedConversation,
-            Self::NoOperation => GapKind::NoOperation,
-            Self::FewClients => GapKind::FewClients,
-            Self::LateFault => GapKind::LateFault,
-            Self::EmptyPlan => GapKind::EmptyPlan,
-            Self::ShortenedPlan => GapKind::ShortenedPlan,
-            Self::UnstartedOperation => GapKind::UnstartedOperation,
-            Self::NoSuccess => GapKind::NoSuccess,
-            Self::UnknownSeeds => GapKind::UnknownSeeds,
-            Self::RandomAddresses => GapKind::RandomAddresses,
-            Self::NoVirtualTime => GapKind::NoVirtualTime,
-            Self::FewSeeds { .. } => GapKind::FewSeeds,
-            Self::IdleFault { .. } => GapKind::IdleFault,
-            Self::WrongRefusal(_) => GapKind::WrongRefusal,
-            Self::LateResponse(_) => GapKind::LateResponse,
-            Self::Unobserved(_) => GapKind::Unobserved,
-            Self::Unhandled(_) => GapKind::Unhandled,
-            Self::Stopped(_) => GapKind::Stopped,
-            Self::MissedFault(_) => GapKind::MissedFault,
-            Self::Undecided(_) => GapKind::Undecided,
-            Self::Endless(_) => GapKind::Endless,
-            Self::Exception(_) => GapKind::Exception,
-            Self::Recorded(kind, _) => *kind,
-        }
+    /// Returns the gap of a planned fault that had no effect.
+    pub(crate) fn of_idle_fault(fault: Fault, is_from_search: bool) -> Self {
+        const ADVICE: &str =
+            "; search again, or delete it from `faults` in the plan if the bug did not need it";
+        let advice = if is_from_search { ADVICE } else { "" };
+        Self::new(GapKind::IdleFault, format!("the fault `{}` had no effect{advice}", fault.name()))
+    }
+
+    /// Returns the gap of a kind of fault that no seed of a search had.
+    pub(crate) fn of_missed_fault(fault: Fault) -> Self {
+        let text = format!("{}; run more seeds, or check that these settings allow it", fault.name());
+        Self::new(GapKind::MissedFault, text)
+    }
+
+    pub(crate) const fn kind(&self) -> GapKind {
+        self.kind
     }
 
     pub(crate) const fn place(&self) -> Place {
-        self.kind().place()
+        self.kind.row().place
+    }
+
+    /// The name of a kind with a description, such as `endless messages`.
+    pub(crate) fn name(&self) -> &'static str {
+        self.kind.label().trim_end_matches(": ")
+    }
+
+    /// Whether the gap has evidence of a fault, so that a test with it does not pass.
+    pub(crate) fn blocks_pass(&self) -> bool {
+        self.kind.row().effect == Effect::BlocksPass
     }
 
     /// Whether no other test can disprove the gap.
-    pub(crate) const fn needs_one_test(&self) -> bool {
-        self.kind().needs_one_test()
+    pub(crate) fn needs_one_test(&self) -> bool {
+        self.kind.row().subject != Subject::Lack
     }
 
     /// Adds the seed and the report to the gap of one test, for an output that covers several tests.
@@ -199,15 +154,12 @@ impl Gap {
     }
 
     fn with_description(&self, extend: impl FnOnce(&str) -> String) -> Self {
-        let mut gap = self.clone();
-        if let Self::WrongRefusal(description)
-        | Self::LateResponse(description)
-        | Self::Stopped(description)
-        | Self::Exception(description) = &mut gap
-        {
-            *description = extend(description);
+        match self.sentence.strip_prefix(self.kind.label()) {
+            Some(description) if self.kind.row().subject == Subject::Event => {
+                Self::new(self.kind, extend(description))
+            }
+            _ => self.clone(),
         }
-        gap
     }
 
     /// Returns the sentence with its label.
@@ -222,67 +174,24 @@ impl Gap {
 
     /// Whether the table of a grade shows the gap beside its task, because neither the flags nor the suite show it.
     pub(crate) const fn is_of_program(&self) -> bool {
-        match self.kind() {
+        match self.kind {
             GapKind::NoRaceDetector => true,
             GapKind::EmptyPlan | GapKind::ShortenedPlan => false,
-            kind => matches!(kind.place(), Place::Test | Place::LastLine | Place::Submission),
+            _ => matches!(self.place(), Place::Test | Place::LastLine | Place::Submission),
         }
     }
 }
 
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let label = self.kind().label();
-        match self {
-            Self::OwnNode => f.write_str("the nodes are messenger's own; use --bin to test yours"),
-            Self::SkippedBuild => {
-                f.write_str("--bin skips the build of messenger.toml: omit it to test the present source, or build first and pass --no-project")
-            }
-            Self::SkippedPlans { flag, names } => write!(f, "{flag} skips {names}"),
-            Self::ProgramOnPath { submission, program } => {
-                write!(f, "{submission} has no file {program}, so the program on PATH ran")
-            }
-            Self::ChangedTask(flags) => write!(f, "the task is changed by {flags}"),
-            Self::UnknownPlan(file) => write!(f, "the verdict of the saved plan {file} is unknown"),
-            Self::NoRaceDetector => f.write_str("a saved data race needs a build with `go build -race`"),
-            Self::MissingSeeds => f.write_str("--seeds leaves out tests of the task"),
-            Self::UncheckedConversation => f.write_str("a conversation checks no output"),
-            Self::NoOperation => f.write_str("the test has no operation"),
-            Self::FewClients => f.write_str("the test has fewer clients than nodes"),
-            Self::LateFault => f.write_str("a fault is planned after the time limit"),
-            Self::EmptyPlan => f.write_str("the nodes run, but the plan has no operation"),
-            Self::UnstartedOperation => f.write_str("an operation of the plan did not start"),
-            Self::ShortenedPlan => f.write_str("the plan has only the start of a test that failed at once"),
-            Self::UnknownSeeds => f.write_str("most seeds of a saved plan are unknown"),
-            Self::RandomAddresses => {
-                f.write_str("a run had random memory addresses, so it can pass without a fix; search again")
-            }
-            Self::NoVirtualTime => {
-                f.write_str("the failure was in virtual time, so it can pass here without a fix")
-            }
-            Self::FewSeeds { ran, needed, command } => {
-                write!(f, "only {ran} of {needed} seeds ran; run them all with: {command}")
-            }
-            Self::NoSuccess => f.write_str("no operation of the plan succeeded"),
-            Self::IdleFault { fault, is_from_search } => {
-                const ADVICE: &str =
-                    "; search again, or delete it from `faults` in the plan if the bug did not need it";
-                let advice = if *is_from_search { ADVICE } else { "" };
-                write!(f, "the fault `{}` had no effect{advice}", fault.name())
-            }
-            Self::MissedFault(fault) => {
-                write!(f, "{label}{}; run more seeds, or check that these settings allow it", fault.name())
-            }
-            Self::WrongRefusal(description)
-            | Self::LateResponse(description)
-            | Self::Unobserved(description)
-            | Self::Unhandled(description)
-            | Self::Stopped(description)
-            | Self::Undecided(description)
-            | Self::Endless(description)
-            | Self::Exception(description) => write!(f, "{label}{description}"),
-            Self::Recorded(_, sentence) => f.write_str(sentence),
-        }
+        f.write_str(&self.sentence)
+    }
+}
+
+/// For the kinds whose label is a whole sentence.
+impl From<GapKind> for Gap {
+    fn from(kind: GapKind) -> Self {
+        Self::new(kind, "")
     }
 }
 
@@ -297,16 +206,16 @@ impl Gaps {
     pub(crate) fn of_plan(plan: &Plan, has_race_detector: impl FnOnce() -> Option<bool>) -> Self {
         let mut gaps = Self::default();
         if plan.origin.was_data_race && has_race_detector() == Some(false) {
-            gaps.add(Gap::NoRaceDetector);
+            gaps.add(GapKind::NoRaceDetector);
         }
         gaps.extend(Self::of_settings(plan));
         // An empty plan is no gap if its failure needs no operation: a search reduces a crash at the start
         // to such a plan, and nodes that start show that the crash is fixed.
         if plan.operations.as_ref().is_some_and(Vec::is_empty) && plan.origin.needs_operation() {
-            gaps.add(Gap::EmptyPlan);
+            gaps.add(GapKind::EmptyPlan);
         }
         if plan.origin.extent == Extent::Shortened {
-            gaps.add(Gap::ShortenedPlan);
+            gaps.add(GapKind::ShortenedPlan);
         }
         gaps
     }
@@ -316,19 +225,20 @@ impl Gaps {
         let settings = &plan.settings;
         let mut gaps = Self::default();
         if settings.has_idle_clients(plan.operations.is_some()) {
-            gaps.add(Gap::NoOperation);
+            gaps.add(GapKind::NoOperation);
         }
         // A reduction removes the clients that a failure does not need.
         if !plan.may_be_reduced() && settings.workers < settings.nodes {
-            gaps.add(Gap::FewClients);
+            gaps.add(GapKind::FewClients);
         }
         if settings.planned_faults.iter().any(|fault| fault.at >= settings.time_limit) {
-            gaps.add(Gap::LateFault);
+            gaps.add(GapKind::LateFault);
         }
         gaps
     }
 
-    pub(crate) fn add(&mut self, gap: Gap) {
+    pub(crate) fn add(&mut self, gap: impl Into<Gap>) {
+        let gap = gap.into();
         if !self.contains(&gap) {
             self.0.push(gap);
         }
@@ -338,14 +248,22 @@ impl Gaps {
     ///
     /// If it [needs one test](Gap::needs_one_test), the same kind is enough, because its description differs between tests.
     pub(crate) fn contains(&self, gap: &Gap) -> bool {
-        let sentence = gap.to_string();
-        self.iter().any(|other| {
-            other.to_string() == sentence || (gap.needs_one_test() && other.kind() == gap.kind())
-        })
+        self.iter()
+            .any(|other| other.sentence == gap.sentence || (gap.needs_one_test() && other.kind == gap.kind))
     }
 
     pub(crate) fn has_kind(&self, kind: GapKind) -> bool {
         self.iter().any(|gap| gap.kind() == kind)
+    }
+
+    /// The first gap that blocks a pass.
+    pub(crate) fn first_blocking(&self) -> Option<&Gap> {
+        self.iter().find(|gap| gap.blocks_pass())
+    }
+
+    /// Returns the line with the next step after the gaps that block a pass.
+    pub(crate) fn help(&self) -> Option<String> {
+        self.iter().find_map(|gap| gap.kind.advice()).map(|advice| format!("help: {advice}"))
     }
 
     /// Returns the gaps that follow the tests of a task.
@@ -357,9 +275,9 @@ impl Gaps {
         })
     }
 
-    /// Whether the last line of a pass has to mention the gaps. Without `--strict`, [`Gap::OwnNode`] does not count.
+    /// Whether the last line of a pass has to mention the gaps. Without `--strict`, [`GapKind::OwnNode`] does not count.
     pub(crate) fn qualify_pass(&self, is_strict: bool) -> bool {
-        self.iter().any(|gap| is_strict || *gap != Gap::OwnNode)
+        self.iter().any(|gap| is_strict || gap.kind != GapKind::OwnNode)
     }
 
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&Gap) -> bool) {

@@ -1,4 +1,4 @@
-//! The kinds of gaps: where a command prints each, and when a task with several tests has it.
+//! The table of gaps: whether each kind blocks a pass, where a command prints it, and when several tests have it.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,12 +6,33 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum GapKind {
+    /// A type of request that some nodes have never handled.
+    Unhandled,
+    /// A type of request whose last requests hung at some nodes.
+    Stopped,
+    /// An error response that contradicts the other results.
+    WrongRefusal,
+    /// Nodes that sent without end.
+    Endless,
+    /// An exception that its request does not explain.
+    Exception,
+    /// A check that did not finish. A wrong history is often the harder one to check.
+    Undecided,
+    /// A requested fault that the node's own files or sockets have bypassed.
+    BypassedFault,
+    /// A run that has failed, although no other run has confirmed that.
+    FailedRun,
+    /// Shards that have tested different programs.
+    DifferentPrograms,
+
+    /// The nodes are messenger's own, and no flag has asked for them.
     OwnNode,
-    SkippedBuild,
     SkippedPlans,
+    /// A saved plan has run without a verdict.
     UnknownPlan,
     NoRaceDetector,
     ProgramOnPath,
+    /// Flags change the tests of a task, or leave some out.
     ChangedTask,
     MissingSeeds,
     UncheckedConversation,
@@ -23,22 +44,31 @@ pub(crate) enum GapKind {
     UnstartedOperation,
     NoSuccess,
     UnknownSeeds,
+    /// A failure or its repetition has run with random memory addresses.
     RandomAddresses,
+    /// A failure in virtual time is repeated on a system without it.
     NoVirtualTime,
+    /// A failure needs more seeds than have run.
     FewSeeds,
     IdleFault,
-    WrongRefusal,
+    /// A response to a client that Maelstrom would have closed.
     LateResponse,
+    /// An effect that no operation has shown, such as `a write`.
     Unobserved,
-    Unhandled,
+    /// A kind of fault that `--nemesis` names, and that no seed of a search had.
     MissedFault,
-    Undecided,
-    Endless,
-    Exception,
-    Stopped,
-    /// An earlier version has stored no kind, or a later one has a further kind.
+    /// A kind that only another version has, or none, if that version has stored no kinds.
     #[serde(other)]
     Other,
+}
+
+/// What a gap does to a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// There is evidence of a fault, so the outcome is unknown.
+    BlocksPass,
+    /// The test has only shown less than it could. `--strict` fails it.
+    Warns,
 }
 
 /// Where a command prints a gap.
@@ -48,7 +78,7 @@ pub(crate) enum Place {
     Heading,
     /// With the test that has shown it. Maelstrom's last line stays, because scripts read it.
     Test,
-    /// With that test, in place of Maelstrom's last line.
+    /// With that test, in place of Maelstrom's line of a success.
     LastLine,
     /// Once, after the last test of a task.
     AfterTests,
@@ -58,68 +88,85 @@ pub(crate) enum Place {
     Conclusion,
 }
 
+/// What a gap is about. This decides when several tests have it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Subject {
+    /// Something that a node did. The first test with it stands for all, and its seed is added to the sentence.
+    Event,
+    /// Such an event, whose sentence needs no seed.
+    Seed,
+    /// Something that a test lacks. One test without the gap has covered what the others lack.
+    Lack,
+}
+
+pub(super) struct Row {
+    /// The first words of the sentence, or all of them.
+    pub(super) label: &'static str,
+    pub(super) effect: Effect,
+    pub(super) place: Place,
+    pub(super) subject: Subject,
+}
+
 impl GapKind {
-    /// The first words of the sentence, if this kind of gap has a description after them.
-    pub(super) const fn label(self) -> &'static str {
-        match self {
-            Self::WrongRefusal => "wrong refusal: ",
-            Self::LateResponse => "late response: ",
-            Self::Unobserved => "never observed: ",
-            Self::Unhandled => "never handled: ",
-            Self::Stopped => "stopped handling: ",
-            Self::MissedFault => "never injected: ",
-            Self::Undecided => "undecided: ",
-            Self::Endless => "endless messages: ",
-            Self::Exception => "exception: ",
-            _ => "",
-        }
+    #[rustfmt::skip]
+    pub(super) const fn row(self) -> Row {
+        use Effect::{BlocksPass, Warns};
+        use Place::{AfterTests, Conclusion, Heading, LastLine, Submission, Test};
+        use Subject::{Event, Lack, Seed};
+        let (effect, place, subject, label) = match self {
+            Self::Unhandled => (BlocksPass, LastLine, Lack, "never handled: "),
+            Self::Stopped => (BlocksPass, LastLine, Event, "stopped handling: "),
+            Self::WrongRefusal => (BlocksPass, LastLine, Event, "wrong refusal: "),
+            Self::Endless => (BlocksPass, LastLine, Seed, "endless messages: "),
+            Self::Exception => (BlocksPass, LastLine, Event, "exception: "),
+            Self::Undecided => (BlocksPass, LastLine, Seed, "undecided: "),
+            Self::BypassedFault => (BlocksPass, LastLine, Event, "bypassed fault: "),
+            Self::FailedRun => (BlocksPass, LastLine, Seed, "failed run: "),
+            Self::DifferentPrograms => (BlocksPass, LastLine, Lack, "different programs: "),
+
+            Self::LateResponse => (Warns, Test, Event, "late response: "),
+            Self::Unobserved => (Warns, Test, Lack, "never observed: "),
+            Self::MissedFault => (Warns, LastLine, Lack, "never injected: "),
+            Self::IdleFault | Self::FewSeeds => (Warns, LastLine, Lack, ""),
+            Self::EmptyPlan => (Warns, LastLine, Lack, "the nodes run, but the plan has no operation"),
+            Self::ShortenedPlan => (Warns, LastLine, Lack, "the plan has only the start of a test that failed at once"),
+            Self::UnstartedOperation => (Warns, LastLine, Lack, "an operation of the plan did not start"),
+            Self::NoSuccess => (Warns, LastLine, Lack, "no operation of the plan succeeded"),
+            Self::UnknownSeeds => (Warns, LastLine, Lack, "most seeds of a saved plan are unknown"),
+            Self::RandomAddresses => (Warns, LastLine, Lack, "a run had random memory addresses, so it can pass without a fix; search again"),
+            Self::NoVirtualTime => (Warns, LastLine, Lack, "the failure was in virtual time, so it can pass here without a fix"),
+            Self::SkippedPlans | Self::UnknownPlan => (Warns, AfterTests, Lack, ""),
+            Self::NoRaceDetector => (Warns, AfterTests, Lack, "a saved data race needs a build with `go build -race`"),
+            Self::MissingSeeds => (Warns, AfterTests, Lack, "--seeds leaves out tests of the task"),
+            Self::UncheckedConversation => (Warns, AfterTests, Lack, "a conversation checks no output"),
+            Self::NoOperation => (Warns, AfterTests, Lack, "the test has no operation"),
+            Self::FewClients => (Warns, AfterTests, Lack, "the test has fewer clients than nodes"),
+            Self::LateFault => (Warns, AfterTests, Lack, "a fault is planned after the time limit"),
+            Self::OwnNode => (Warns, Heading, Lack, "the nodes are messenger's own; use --bin to test yours"),
+            Self::ChangedTask => (Warns, Conclusion, Lack, "the task is changed by "),
+            Self::ProgramOnPath | Self::Other => (Warns, Submission, Lack, ""),
+        };
+        Row { label, effect, place, subject }
     }
 
-    pub(super) const fn place(self) -> Place {
-        match self {
-            Self::OwnNode => Place::Heading,
-            Self::ChangedTask => Place::Conclusion,
-            Self::SkippedBuild
-            | Self::SkippedPlans
-            | Self::UnknownPlan
-            | Self::NoRaceDetector
-            | Self::MissingSeeds
-            | Self::UncheckedConversation
-            | Self::NoOperation
-            | Self::FewClients
-            | Self::LateFault => Place::AfterTests,
-            Self::ProgramOnPath | Self::Other => Place::Submission,
-            Self::EmptyPlan
-            | Self::ShortenedPlan
-            | Self::UnstartedOperation
-            | Self::NoSuccess
-            | Self::UnknownSeeds
-            | Self::RandomAddresses
-            | Self::NoVirtualTime
-            | Self::FewSeeds
-            | Self::Unhandled
-            | Self::MissedFault
-            | Self::IdleFault
-            | Self::Undecided
-            | Self::Endless => Place::LastLine,
-            Self::Unobserved | Self::WrongRefusal | Self::LateResponse | Self::Exception | Self::Stopped => {
-                Place::Test
+    /// The next step after a gap that blocks a pass, unless its sentence has one.
+    pub(super) const fn advice(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Unhandled => {
+                "find out why these nodes respond to no such request with success: their stderr is in the report"
             }
-        }
+            Self::Stopped => {
+                "find out why the first of these requests got no response: it can wait for a lock, or for a call without a timeout"
+            }
+            Self::WrongRefusal => "refuse a request only after reading the latest value of its key",
+            Self::Exception => {
+                "fix the cause of the exception; if the node expects it, log it without a stack trace"
+            }
+            _ => return None,
+        })
     }
 
-    /// Whether the gap is something that a node did, so that the first test with it stands for all.
-    ///
-    /// Otherwise, one test without the gap has covered what the others lack.
-    pub(super) const fn needs_one_test(self) -> bool {
-        matches!(
-            self,
-            Self::WrongRefusal
-                | Self::LateResponse
-                | Self::Undecided
-                | Self::Endless
-                | Self::Exception
-                | Self::Stopped
-        )
+    pub(super) const fn label(self) -> &'static str {
+        self.row().label
     }
 }

@@ -1,11 +1,12 @@
 //! Finds the reasons for the verdict among the results of a test.
 
 use super::gap::Gap;
+use super::gap_kind::GapKind;
 use super::hung::Hung;
 use super::logged::{Deadlines, Logged};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
-use super::{Results, effects, faults, requirement, silence};
+use super::{Results, bypass, effects, faults, requirement, silence};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
@@ -82,8 +83,12 @@ impl Results {
                 self.why = self.find_causes(world, &[]);
             }
             self.add_notes(faults::missing_recovery(world));
-            self.add_notes(faults::empty_data_folders(world));
-            self.add_notes(effects::unreached_traffic(world));
+            let bypassed: Vec<_> = bypass::gaps(world).filter(|_| self.verdict == Verdict::Valid).collect();
+            if bypassed.is_empty() {
+                self.add_notes(faults::empty_data_folders(world));
+                self.add_notes(effects::unreached_traffic(world));
+            }
+            self.gaps.extend(bypassed);
         }
     }
 
@@ -129,12 +134,13 @@ impl Results {
                         .map(|nodes| format!("{nodes}, and never got a response. {FAULT_OR_LOCK}")),
                 };
                 let first = hung.first_of_stopped().filter(|_| stopped.is_some());
-                self.gaps.extend(stopped.map(Gap::Stopped));
+                self.gaps.extend(stopped.map(|text| Gap::new(GapKind::Stopped, text)));
                 first
             }
             Some(Reason::Anomaly) => {
-                self.hung_note =
-                    hung.describe(|_, _| true).map(|nodes| format!("also, {}", Gap::Stopped(nodes)));
+                self.hung_note = hung
+                    .describe(|_, _| true)
+                    .map(|nodes| format!("also, {}", Gap::new(GapKind::Stopped, nodes)));
                 hung.first_of_stopped()
             }
             Some(Reason::NoSuccess(kind) | Reason::NotObserved(kind)) => {
@@ -191,6 +197,7 @@ impl Results {
             | Reason::CutPlan
             | Reason::RealTime
             | Reason::BusyMachine
+            | Reason::EarlierFile(_)
             | Reason::PowerLossNotApplied => None,
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::counts::count_operations;
+use super::decision::{Decision, decide};
 use super::excuses::Faults;
 use super::gap::Gap;
 use super::note::{Note, Topics};
@@ -31,7 +32,6 @@ pub struct Judgement {
     pub(super) topics: Topics,
     pub(super) names: Arc<Names>,
     pub(super) wrong_refusal: Option<Gap>,
-    pub(super) has_unchecked_refusals: bool,
 }
 
 impl Judgement {
@@ -96,11 +96,9 @@ impl Judgement {
             notes.extend(Observations::of(history, workload).notes);
             Gap::of_refusals(history, workload, settings, &names)
         } else {
-            Ok(None)
+            None
         };
-        notes.extend(
-            refusal.as_ref().err().cloned().into_iter().chain(workload.notes(history)).map(Note::from),
-        );
+        notes.extend(workload.notes(history).into_iter().map(Note::from));
         let mut topics = Topics::default();
 
         let stats = count_operations(history, workload, settings, faults);
@@ -112,9 +110,13 @@ impl Judgement {
             topics,
             workload: workload.name(),
             names,
-            has_unchecked_refusals: refusal.is_err(),
-            wrong_refusal: refusal.unwrap_or_default(),
+            wrong_refusal: refusal,
         }
+    }
+
+    /// The outcome of the check, which a wrong refusal keeps from a pass.
+    pub(crate) fn decision(&self) -> Decision {
+        decide([(self.verdict, &self.wrong_refusal.iter().cloned().collect())])
     }
 
     /// The reasons for the verdict, the most important first.
@@ -129,7 +131,7 @@ impl Judgement {
 
     /// The results as JSON.
     pub fn json(&self) -> serde_json::Value {
-        let valid = match self.verdict {
+        let valid = match self.decision().verdict() {
             Verdict::Valid => serde_json::Value::Bool(true),
             Verdict::Invalid => serde_json::Value::Bool(false),
             Verdict::Unknown => "unknown".into(),

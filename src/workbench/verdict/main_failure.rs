@@ -61,6 +61,7 @@ impl Results {
             | Reason::CutPlan
             | Reason::RealTime
             | Reason::BusyMachine
+            | Reason::EarlierFile(_)
             | Reason::PowerLossNotApplied => return None,
         })
     }

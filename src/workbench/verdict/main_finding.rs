@@ -139,6 +139,7 @@ impl Results {
                 // An error on stderr that repeats a missing handler is no cause of it.
                 return Some(main(reason.name()?, Some(format!("{operations} failed")), false));
             }
+            Reason::EarlierFile(_) => return Some(main(reason.name()?, None, false)),
             _ => {
                 let cause = self.failed_request(world).zip(self.why.first());
                 main(reason.name()?, None, cause.is_some_and(|(failed, why)| why.operations == [failed]))
@@ -163,17 +164,14 @@ impl Results {
         }
     }
 
-    /// Whether a busy machine or a shared port can have caused this failure. Other wrong results are evidence.
+    /// Whether the test shows no fault of a node: it is valid or lacks results, which a busy machine explains.
     #[cfg(all(unix, feature = "cli"))]
-    pub(crate) fn may_be_of_neighbours(&self, world: &World) -> bool {
-        let is_about_results = matches!(
-            self.main_reason(),
-            Some(Reason::Anomaly | Reason::ProtocolError | Reason::Unsupported(_) | Reason::Unmet(..))
-        );
-        let is_of_program = || self.is_exception_main() && super::exceptions::has_programming_error(world);
-        world.waits().has_connected_nodes
-            || self.verdict == Verdict::Unknown
-            || ((!is_about_results || self.has_exception()) && !is_of_program())
+    pub(crate) fn shows_no_fault(&self) -> bool {
+        let lacks_results =
+            |reason: &Reason| matches!(reason, Reason::NotObserved(_) | Reason::NothingChecked);
+        let is_busy = self.main_reason() == Some(&Reason::BusyMachine)
+            || (self.verdict == Verdict::Unknown && self.reasons.iter().all(lacks_results));
+        (self.verdict == Verdict::Valid || is_busy) && !self.gaps.iter().any(super::gap::Gap::blocks_pass)
     }
 
     fn has_exception(&self) -> bool {
@@ -342,6 +340,7 @@ mod tests {
             Reason::RealTime,
             Reason::BusyMachine,
             Reason::PowerLossNotApplied,
+            Reason::EarlierFile(String::new()),
         ];
         let failures = [
             FailureKind::Protocol(ProtocolErrorKind::BlankLine),

@@ -2,6 +2,7 @@
 
 #[cfg(all(unix, feature = "cli"))]
 use super::gap::Gap;
+use super::gap_kind::GapKind;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
@@ -50,16 +51,16 @@ pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
     if (is_short && started().count() < planned_operations)
         || !crate::workbench::history::never_sent(world.history()).values().all(follows_result)
     {
-        return Some(Gap::UnstartedOperation);
+        return Some(Gap::from(GapKind::UnstartedOperation));
     }
     if is_short && planned_operations > 0 && !started().any(has_result) {
-        return Some(Gap::NoSuccess);
+        return Some(Gap::from(GapKind::NoSuccess));
     }
 
     let fault = super::effects::idle_kinds(world).next()?;
     // A long plan of a search can have faults that its failure does not need.
     let are_all_idle = super::effects::by_kind(world).all(|kind| kind.is_idle());
-    (is_short || (is_from_search && are_all_idle)).then_some(Gap::IdleFault { fault, is_from_search })
+    (is_short || (is_from_search && are_all_idle)).then_some(Gap::of_idle_fault(fault, is_from_search))
 }
 
 /// Whether a test with `--rate 0` had only final reads, which all succeeded.

@@ -43,6 +43,8 @@ pub(crate) enum Reason {
     /// A node lacked CPU time, or the machine had a stall.
     BusyMachine,
     PowerLossNotApplied,
+    /// The test has failed after a node has read a file of an earlier test, as the sentence explains.
+    EarlierFile(String),
 }
 
 /// The name of [`Reason::CutPlan`].
@@ -82,6 +84,7 @@ impl Reason {
             Self::RealTime => (Unknown, Some("real-time"), Machine),
             Self::BusyMachine => (Unknown, Some("busy-machine"), Machine),
             Self::PowerLossNotApplied => (Unknown, Some("power-loss-not-applied"), Machine),
+            Self::EarlierFile(_) => (Unknown, Some("earlier-file"), Nodes),
         }
     }
 
@@ -169,6 +172,7 @@ mod tests {
             (Reason::RealTime, [Unknown, Unknown, Unknown]),
             (Reason::BusyMachine, [Unknown, Unknown, Unknown]),
             (Reason::PowerLossNotApplied, [Unknown, Unknown, Unknown]),
+            (Reason::EarlierFile(String::new()), [Unknown, Unknown, Unknown]),
         ];
         for (reason, expected) in table {
             let verdicts = PURPOSES.map(|purpose| verdict(std::slice::from_ref(&reason), purpose));

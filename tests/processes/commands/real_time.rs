@@ -87,7 +87,8 @@ fn a_node_with_a_fixed_lock_needs_one_job() {
 fn a_port_that_another_test_has_is_no_fault() {
     let Some(root) = &prepare() else { return };
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let output = run_in(root, &format!("test --task 1 --time-limit 2 --rate 50 --bin ./node.py -- listens {port}"), 0);
+    let output =
+        run_in(root, &format!("test --task 1 --time-limit 2 --rate 50 --bin ./node.py -- listens {port}"), 0);
     assert!(output.contains("passed 3 tests") && output.contains("that shows no fault"), "{output}");
     assert_eq!(reports(root).len(), 3);
 }
@@ -95,15 +96,22 @@ fn a_port_that_another_test_has_is_no_fault() {
 #[test]
 fn a_second_run_does_not_hide_a_crash() {
     let Some(root) = &prepare() else { return };
-    let output = run_in(root, "test --task 1 --time-limit 3 --junit cases.xml --bin ./node.py -- crashes-once", 2);
+    let output =
+        run_in(root, "test --task 1 --time-limit 3 --junit cases.xml --bin ./node.py -- crashes-once", 2);
     assert!(output.contains("not verified: failed run: ") && output.contains("SIGSEGV"), "{output}");
 
     let results = fs::read_to_string(root.join("store/latest/results.json")).unwrap();
     let results: Value = serde_json::from_str(&results).unwrap();
-    assert_eq!([&results["verdict"], &results["valid"], &results["first_run"]["verdict"]], ["unknown", "unknown", "invalid"]);
+    assert_eq!(
+        [&results["verdict"], &results["valid"], &results["first_run"]["verdict"]],
+        ["unknown", "unknown", "invalid"]
+    );
     assert_eq!(results["passed"], false);
     let cases = fs::read_to_string(root.join("cases.xml")).unwrap();
-    assert!(cases.contains("first run, beside other tests: invalid") && cases.contains("second run: valid"), "{cases}");
+    assert!(
+        cases.contains("first run, beside other tests: invalid") && cases.contains("second run: valid"),
+        "{cases}"
+    );
     assert!(cases.contains(r#"failures="0" errors="1""#), "{cases}");
     let page = root.join(results["first_run"]["report"].as_str().unwrap());
     assert!(fs::read_to_string(&page).unwrap().contains("the third start"));
@@ -119,7 +127,8 @@ fn a_second_run_does_not_hide_a_crash() {
 fn a_wrong_result_is_invalid_only_if_the_test_also_fails_alone() {
     for (mistakes, status) in [("wrong-in-3", 2), ("wrong-in-3 wrong-in-4", 1)] {
         let Some(root) = &prepare() else { return };
-        let output = run_in(root, &format!("test --task 1 --time-limit 3 --bin ./node.py -- {mistakes}"), status);
+        let output =
+            run_in(root, &format!("test --task 1 --time-limit 3 --bin ./node.py -- {mistakes}"), status);
         assert_eq!(output.matches("runs again alone").count(), 1, "{output}");
     }
 }

@@ -635,9 +635,8 @@ fn a_saved_plan_needs_its_program_and_can_pass_by_chance_in_real_time() {
     let plan = r#"{"workload": "echo", "nodes": 1, "rate": 50, "time_limit": "200ms"}"#;
     fs::write(root.join(file), plan).unwrap();
     let test = "test --plan saved --bin ./node.py";
-    assert_has(&run_in(&root, test, 0), "can pass by chance");
-    run_in(&root, &format!("{test} --strict"), 2);
-    run_in(&root, &format!("{test} --strict --sim"), 0);
+    assert_has(&run_in(&root, &format!("{test} --strict"), 0), "can pass by chance");
+    assert!(!run_in(&root, &format!("{test} --sim"), 0).contains("by chance"));
 }
 
 #[test]

@@ -132,7 +132,8 @@ fn only_a_failed_call_excuses_an_exception_that_is_no_programming_error() {
 #[test]
 fn a_dropped_one_way_message_excuses_no_exception_after_the_fault() {
     let Some(root) = &prepare() else { return };
-    let flags = "-w echo --node-count 2 --time-limit 1 --seed 1 --fault partition_n0|n1_at_0s_for_0.5s --strict";
+    let flags =
+        "-w echo --node-count 2 --time-limit 1 --seed 1 --fault partition_n0|n1_at_0s_for_0.5s --strict";
     let output = screen(root, &format!("{flags} {NODE} notifies_and_throws"), 2);
     assert_has(&output, &["not verified: exception"]);
 }

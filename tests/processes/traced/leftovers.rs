@@ -3,7 +3,7 @@
 use std::time::Duration;
 use std::{fs, thread};
 
-use crate::support::{folder, messenger, python, run_text};
+use crate::support::{folder, messenger, numbered_folder, python, run_in, run_text};
 
 const NODE: &str = r#"#!/usr/bin/env python3
 import json, os, sys
@@ -44,4 +44,59 @@ fn a_note_names_the_files_of_an_earlier_test() {
     let second = test(&[]);
     let note = format!("nodes opened {0}/appended and {0}/replaced from before this test", folder.display());
     assert!(second.contains(&note), "{second}");
+}
+
+/// Runs `start.py`. If that sets `is_wrong`, each echo is wrong.
+const STARTING_NODE: &str = r#"
+import json, os, sys
+is_wrong = False
+exec(open("start.py").read())
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    response = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if "echo" in body: response["echo"] = "other" if is_wrong else body["echo"]
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": response}), flush=True)
+"#;
+
+const ECHO: &str = "-w echo --node-count 1 --time-limit 1 --sim --bin ./node.py";
+
+fn prepare(start: &str) -> Option<std::path::PathBuf> {
+    let root = numbered_folder();
+    fs::write(root.join("start.py"), start).unwrap();
+    python(&root.join("node.py"), STARTING_NODE).map(|()| root)
+}
+
+#[test]
+fn a_failure_is_unknown_only_if_a_node_has_read_an_old_file_that_it_changes() {
+    for (start, status) in [
+        ("open('state', 'a+')", 2),
+        ("open('state', 'r+')", 2),
+        ("open('state').read(); open('state', 'w')", 2),
+        ("open('state', 'a').write('a'); open('state').read()", 2),
+        ("open('state').read(); open('new', 'w').write('a'); os.rename('new', 'state')", 2),
+        ("open('state').read()", 1),
+        ("open('state', 'a').write('a')", 1),
+        ("open('state', 'w').write('a'); open('state').read()", 1),
+    ] {
+        let Some(root) = &prepare(&format!("{start}; is_wrong = True")) else { return };
+        fs::write(root.join("state"), "old").unwrap();
+        // The times of files are coarse.
+        thread::sleep(Duration::from_millis(50));
+        let output = run_in(root, &format!("test --seed 1 {ECHO}"), status);
+        assert_eq!(output.contains("help earlier-file"), status == 2, "{start}: {output}");
+    }
+}
+
+#[test]
+fn the_first_run_of_a_search_counts() {
+    for flags in ["", "--nemesis none"] {
+        let Some(root) = &prepare("is_wrong = not os.path.exists('cache'); open('cache', 'w')") else {
+            return;
+        };
+        let search = format!("explore --seeds 2 --jobs 1 {flags} {ECHO}");
+        let output = run_in(root, &search, 2);
+        assert!(output.contains("failed run: in the test before the first seed"), "{output}");
+        run_in(root, &search, 0);
+    }
 }

@@ -1,9 +1,11 @@
 //! Programs in virtual time. The tracer needs Linux on x86-64 or ARM64.
 
 mod addresses;
+mod bypassed;
 mod daily_work;
 mod defaults;
 mod evidence;
+mod exceptions;
 mod excuses;
 mod exercises;
 mod failures;

@@ -2,19 +2,21 @@
 
 mod real_time;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use std::{fs, io, mem, thread};
 
 use super::in_order::{Order, run_in_order};
+use super::interference::Disturbed;
 use super::pending::{Judged, PendingTest};
 use super::progress::Progress;
 use super::{first_exception, seeds};
 use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::last;
+use crate::cli::job::plans::BY_CHANCE;
 use crate::cli::job::recorded::RecordedTest;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::{Job, TestSeeds};
@@ -33,9 +35,11 @@ use crate::workbench::explore::search::{NOT_REPEATED, Replay};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
+use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::combined::Combined;
+use crate::workbench::verdict::decision::{Decision, decide};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::gap_kind::Place;
+use crate::workbench::verdict::gap_kind::{GapKind, Place};
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::verdict::note::Topic;
@@ -43,9 +47,6 @@ use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
 const INCOMPLETE: &str = "the report is incomplete";
-
-const BY_CHANCE: &str =
-    "in real time, a test can pass by chance although the bug is still there: repeat it a few times";
 
 /// The default of `--jobs` in real time. Each built-in task has fewer tests.
 const TASK_JOBS_IN_REAL_TIME: usize = 32;
@@ -57,8 +58,8 @@ pub(super) struct Runner<'a> {
     store: &'a Store,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
-    /// The gaps of each passed test that has some.
-    pub(super) gaps: Vec<Gaps>,
+    /// The verdict and the gaps of each test that has ended.
+    runs: Vec<(Verdict, Gaps)>,
     pub(super) scope: Scope,
     /// With `--last --json`: the passed repetition, whose line waits for the tests of its task.
     repetition: Option<Outcome>,
@@ -85,6 +86,8 @@ pub(super) enum Scope {
 struct SoFar {
     /// The seeds of these tests.
     seeds: BTreeSet<u64>,
+    /// The seeds that have to run again, each with its last run.
+    disturbed: BTreeMap<u64, Disturbed>,
     combined: Combined,
     printed_gaps: Gaps,
     has_printed_notes: bool,
@@ -111,7 +114,7 @@ impl<'a> Runner<'a> {
             line,
             store,
             cases: Vec::new(),
-            gaps: Vec::new(),
+            runs: Vec::new(),
             scope: Scope::Single,
             repetition: None,
             repetition_gaps: Gaps::default(),
@@ -306,9 +309,7 @@ impl<'a> Runner<'a> {
         self.cases.push(self.case(job, &ended, took));
 
         let gaps = &ended.outcome.gaps;
-        if !gaps.is_empty() {
-            self.gaps.push(gaps.clone());
-        }
+        self.runs.push((ended.outcome.checked_verdict(), gaps.clone()));
         let mut new = gaps.clone();
         new.retain(|gap| self.scope != Scope::Task || !self.so_far.printed_gaps.contains(gap));
         // A new gap that only this run has shown needs the full summary, also for a quiet pass.
@@ -332,7 +333,7 @@ impl<'a> Runner<'a> {
     /// The steps depend on each other in this order:
     /// 1. A signal or a failed replay turns the checkers' valid verdict into incomplete.
     /// 2. A test that is still valid is checked against the limits and rules of its task.
-    /// 3. A test that also meets those has passed, and gets its gaps: what the pass has not verified.
+    /// 3. A test that also meets those gets its gaps, which decide whether it has passed.
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let seed = test.plan.settings.seed;
         let PendingTest { job, plan, folder, command, short_command, .. } = test;
@@ -375,7 +376,9 @@ impl<'a> Runner<'a> {
         {
             exercise.task.check_rules(&report, &mut outcome);
         }
-        if outcome.is_passed() {
+        let first_run = self.take_first_run(seed, &folder);
+        if outcome.checked_verdict() == Verdict::Valid {
+            outcome.gaps.extend(first_run.as_ref().and_then(|first| first.gap(seed)));
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(replay.and_then(Replay::gap));
             outcome.gaps.extend(job.gaps(self.line));
@@ -396,8 +399,11 @@ impl<'a> Runner<'a> {
                 outcome.lines.hide_choices_of_plan();
             }
         } else {
-            // Only a pass has gaps. The report stores what a later pass of `--last` needs.
             outcome.gaps = Gaps::default();
+        }
+        outcome.first_run = first_run.map(|first| first.run);
+        if !outcome.is_passed() {
+            // The report stores what a later pass of `--last` needs.
             outcome.searched_task = job
                 .earlier()
                 .filter(|_| job.task.is_none())
@@ -412,11 +418,13 @@ impl<'a> Runner<'a> {
         let written = recorded.and(report.write_in_store(&folder, &outcome));
         if written.is_ok() {
             self.store.publish(&folder);
-            self.args.output.browser.offer(outcome.task_verdict(), &folder.join("index.html"));
+            self.args.output.browser.offer(outcome.decision().verdict(), &folder.join("index.html"));
         }
         // Maelstrom gives no verdict for a node that exits or does not start, so both get its status for an error.
         let failure = results.failure.as_ref().filter(|failure| failure.verdict == Verdict::Invalid);
-        let has_crashed = ending.has_exited || failure.is_some_and(|failure| world.awaits_init(failure.node));
+        let is_excused = matches!(results.main_reason(), Some(Reason::EarlierFile(_)));
+        let has_crashed = (ending.has_exited && !is_excused)
+            || failure.is_some_and(|failure| world.awaits_init(failure.node));
         Ended { outcome, folder, written, has_crashed }
     }
 
@@ -438,6 +446,8 @@ impl<'a> Runner<'a> {
         if self.ended_tests() == job.count() {
             let combined = mem::take(&mut self.so_far.combined);
             combined.update(&mut outcome.gaps);
+            // Another test of the grade can show that the nodes handle these requests.
+            outcome.gaps.retain(|gap| self.args.graded.is_none() || gap.kind() != GapKind::Unhandled);
             outcome.shown = self.args.graded.is_some().then_some(combined);
         }
     }
@@ -528,7 +538,11 @@ impl<'a> Runner<'a> {
             return Ok(0);
         }
         // A crash makes the test invalid, but has exit status 255, as in Maelstrom.
-        Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
+        Ok(if is_complete && !has_crashed {
+            verdict_status(outcome.decision().verdict())
+        } else {
+            NO_VERDICT
+        })
     }
 
     /// Returns the gaps of a test, and Maelstrom's last line, which scripts read.
@@ -536,20 +550,28 @@ impl<'a> Runner<'a> {
         // In a task, the gaps of all tests follow the last one.
         let gaps = new.iter().filter(|gap| gap.is_of_run() || self.scope != Scope::Task);
         let mut lines: Vec<_> = outcome.seeds.iter().cloned().chain(gaps.map(Gap::line)).collect();
+        lines.extend(outcome.gaps.help());
         // Scripts read Maelstrom's last line as a success, so a gap of `Place::LastLine` replaces it even in
         // a pipe. With `--strict` or on a terminal, every gap does.
-        let gap_replaces_line = outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
-            || (!outcome.gaps.is_empty() && (self.args.output.strict || self.screen().is_some()));
+        let gap_replaces_line = outcome.decision() == Decision::Warned
+            && (outcome.gaps.iter().any(|gap| gap.place() == Place::LastLine)
+                || self.args.output.strict
+                || self.screen().is_some());
         // A task can require more than a valid test, and has its own last line.
         if job.task.is_none() && !gap_replaces_line {
-            lines.push(last_line(outcome.verdict.verdict()).to_owned());
+            lines.push(last_line(outcome.decision().verdict()).to_owned());
         }
         lines
     }
 
-    /// Returns the number of passed plans whose run has shown a gap.
+    /// The outcome of all tests so far.
+    pub(super) fn decision(&self) -> Decision {
+        decide(self.runs.iter().map(|(verdict, gaps)| (*verdict, gaps)))
+    }
+
+    /// Returns the number of plans whose run has shown a gap.
     pub(super) fn weak_plans(&self) -> usize {
-        self.gaps.iter().filter(|gaps| gaps.iter().any(Gap::is_of_run)).count()
+        self.runs.iter().filter(|(_, gaps)| gaps.iter().any(Gap::is_of_run)).count()
     }
 
     fn summary(

@@ -1,47 +1,36 @@
 //! Runs the tests of a task side by side in real time.
 //!
-//! A test whose result the others can have caused runs again alone, and that result counts.
+//! A test that does not pass beside others runs again. If its first run shows a fault, both runs count.
 
-use std::ops::ControlFlow;
-use std::path::PathBuf;
-use std::time::SystemTime;
-use std::{fs, io};
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fs, io, mem};
 
 use super::{Runner, page};
 use crate::cli::interrupt::check_signal;
 use crate::cli::job::test::Job;
-use crate::cli::print::terminal::print_note;
+use crate::cli::print::terminal::{print_note, verdict_status};
 use crate::cli::store::FIRST_RUN;
 use crate::cli::test::first_exception;
 use crate::cli::test::in_order::{Order, run_in_order};
-use crate::cli::test::interference::{Doubt, Neighbours};
+use crate::cli::test::interference::Disturbed;
 use crate::cli::test::pending::{Judged, PendingTest};
 use crate::cli::test::progress::{Overview, Progress};
+use crate::workbench::checker::Verdict;
 use crate::workbench::driver::admission::has_any_started;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::interrupt;
-use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::Reason;
+use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::world::plan::Plan;
 
-const SHARED_STATE: &str =
-    "other tests ran beside this one; if your nodes use a fixed file or a database, pass --jobs 1";
+/// Maximum failed tests that run again alone. With a shared file, each test can fail beside others and pass alone.
+const SECOND_RUNS_MAX: usize = 2;
 
-/// A test whose result other tests can have caused.
-struct Suspect {
-    plan: Plan,
-    doubt: Doubt,
-    /// The folder of its report, if its nodes have started.
-    report: Option<PathBuf>,
-}
-
-/// The exit status of a test that counts, or a test that has to run again.
-type Conclusion = ControlFlow<u8, Suspect>;
-
-/// The tests that run side by side until one of them does not pass.
+/// The tests that run side by side. After a run that shows a fault, no further test starts.
 struct Round<'a> {
-    neighbours: Neighbours<'a>,
     overview: &'a Overview,
+    has_fault: &'a AtomicBool,
     /// The report of the last test that counts.
     last_report: Option<PathBuf>,
 }
@@ -52,38 +41,70 @@ impl Runner<'_> {
         &mut self,
         job: &Job<'_>,
         subject: &Subject<'_>,
-        mut jobs: usize,
+        jobs: usize,
     ) -> io::Result<u8> {
-        loop {
-            let suspect = match self.run_round(job, subject, jobs)? {
-                ControlFlow::Break(status) => return Ok(status),
-                ControlFlow::Continue(suspect) => suspect,
-            };
-            // Tests that disturb each other end up running one after another. With a changed file they do so at once,
-            // because it would excuse each further wrong result too.
-            jobs = if suspect.doubt.rests_on_files { 1 } else { jobs.div_ceil(2) };
-
-            let status = self.run_again(job, subject, suspect)?;
-            if status != 0 || self.ended_tests() == job.count() {
-                return Ok(status);
-            }
-            jobs = jobs.min(self.threads_for(job));
+        let status = self.run_rounds(job, subject, jobs);
+        // In the store itself, a run without a second one would count as a failed test.
+        for folder in mem::take(&mut self.so_far.disturbed).into_values().filter_map(|run| run.folder) {
+            let _ = fs::remove_dir_all(folder);
         }
+        status
     }
 
-    /// Runs the remaining tests. Stops them at the first failure, or at the first suspect.
-    fn run_round(&mut self, job: &Job<'_>, subject: &Subject<'_>, jobs: usize) -> io::Result<Conclusion> {
+    fn run_rounds(&mut self, job: &Job<'_>, subject: &Subject<'_>, mut jobs: usize) -> io::Result<u8> {
+        while self.ended_tests() < job.count() {
+            let status = self.run_round(job, subject, jobs)?;
+            if status != 0 {
+                return Ok(status);
+            }
+            if self.so_far.disturbed.values().any(|run| run.shows_fault) {
+                return self.confirm(job, subject);
+            }
+            // Tests that disturb each other end up running one after another.
+            jobs = jobs.min(self.threads_for(job)).div_ceil(2);
+        }
+        Ok(0)
+    }
+
+    /// Runs failed tests alone, until one is invalid. Their first runs count too, so the status is not 0.
+    fn confirm(&mut self, job: &Job<'_>, subject: &Subject<'_>) -> io::Result<u8> {
+        let mut failed: Vec<_> = self.so_far.disturbed.iter().filter(|(_, run)| run.shows_fault).collect();
+        failed.sort_by_key(|(_, run)| Reverse(run.weight));
+        let seeds: Vec<_> = failed.into_iter().map(|(&seed, _)| seed).collect();
+        if seeds.len() > 1 {
+            print_note(&format_args!("{} did not pass beside other tests", counted(seeds.len(), "test")));
+        }
+
+        let unknown = verdict_status(Verdict::Unknown);
+        let plan_of = |seed: &u64| job.whole_plans_first().find(|plan| plan.settings.seed == *seed);
+        for plan in seeds.iter().take(SECOND_RUNS_MAX).filter_map(plan_of) {
+            let first = self.so_far.disturbed[&plan.settings.seed].describe(plan.settings.seed);
+            print_note(&format_args!("{first}; it runs again alone, and both runs count"));
+            first_exception::reset();
+            let test = self.test_creator(job, subject)(plan)?;
+            let judged = self.run_announced(&test)?;
+            let status = self.finish(test, judged, None)?;
+            if status != unknown {
+                return Ok(status);
+            }
+        }
+        Ok(unknown)
+    }
+
+    /// Runs the remaining tests. A run that does not count yet stops no other, because that one can show a fault.
+    fn run_round(&mut self, job: &Job<'_>, subject: &Subject<'_>, jobs: usize) -> io::Result<u8> {
         let (store, settings) = (self.store, &job.plan.settings);
         store.create()?;
-        let neighbours = Neighbours { job, store: &store.path, since: SystemTime::now() };
         let overview =
             Overview::new(self.ended_tests(), job.count(), settings.time_limit + settings.recovery);
-        let mut round = Round { neighbours, overview: &overview, last_report: None };
+        let has_fault = AtomicBool::new(false);
+        let mut round = Round { overview: &overview, has_fault: &has_fault, last_report: None };
 
         let ended = self.so_far.seeds.clone();
         let plans = job.whole_plans_first().filter(|plan| !ended.contains(&plan.settings.seed));
-        let tests = self.announced_tests(job, subject, plans.take_while(|_| check_signal().is_ok()));
-        let mut result = Ok(ControlFlow::Break(0));
+        let goes_on = |_: &Plan| check_signal().is_ok() && !has_fault.load(Ordering::Relaxed);
+        let tests = self.announced_tests(job, subject, plans.take_while(goes_on));
+        let mut status = Ok(0);
         overview.show_during(|notes| {
             run_in_order(
                 jobs,
@@ -93,8 +114,8 @@ impl Runner<'_> {
                     test.map(|test| (test.run(|| Progress::within(&notes), is_needless), test))
                 },
                 |ran| {
-                    result = ran.and_then(|(judged, test)| self.end_in_round(&mut round, test, judged));
-                    matches!(result, Ok(ControlFlow::Break(0)))
+                    status = ran.and_then(|(judged, test)| self.end_in_round(&mut round, test, judged));
+                    matches!(status, Ok(0))
                 },
                 |ran| drop(ran.and_then(|(_, test)| fs::remove_dir_all(test.folder))),
             );
@@ -103,83 +124,81 @@ impl Runner<'_> {
         if let Some(folder) = round.last_report {
             store.announce(&folder);
         }
-        if matches!(result, Ok(ControlFlow::Break(0))) {
+        if matches!(status, Ok(0)) {
             check_signal()?;
         }
-        result
+        status
     }
 
-    /// Writes and prints a test of a round, unless it is a suspect.
+    /// Writes and prints a test of a round, unless it has to run again.
     fn end_in_round(
         &mut self,
         round: &mut Round<'_>,
         test: PendingTest<'_>,
         judged: io::Result<Judged>,
-    ) -> io::Result<Conclusion> {
+    ) -> io::Result<u8> {
         if check_signal().is_err() {
             // After a signal, the report is that of a whole test with operations.
             let is_short = test.job.short_limit_of(test.plan.settings.seed).is_some();
             if judged.as_ref().is_ok_and(|judged| is_short || judged.world.history().is_empty()) {
-                return fs::remove_dir_all(test.folder).map(|()| ControlFlow::Break(0));
+                return fs::remove_dir_all(test.folder).map(|()| 0);
             }
-        } else if let Some(suspect) = self.suspect(&round.neighbours, &test, &judged)? {
-            return Ok(ControlFlow::Continue(suspect));
+        } else if let Some(disturbed) = self.disturbed(&test, &judged)? {
+            return self.postpone(round, test.plan.settings.seed, disturbed).map(|()| 0);
         }
 
         round.last_report = Some(test.folder.clone());
-        let status = round.overview.end_test(|| {
+        round.overview.end_test(|| {
             let judged = self.introduce(&test).and(judged)?;
-            if judged.world.waits().ran_beside_others
-                && judged.results.main_reason() == Some(&Reason::Anomaly)
-            {
-                print_note(&SHARED_STATE);
-            }
             self.finish(test, judged, None)
-        });
-        status.map(ControlFlow::Break)
+        })
     }
 
-    /// Writes the report of a test whose result its neighbours can have caused. Returns `None` for any other test.
-    fn suspect(
+    /// Writes the report of a run that other tests can have disturbed. Returns `None` for any other run.
+    fn disturbed(
         &self,
-        neighbours: &Neighbours<'_>,
         test: &PendingTest<'_>,
         judged: &io::Result<Judged>,
-    ) -> io::Result<Option<Suspect>> {
-        let (doubt, report) = match judged {
+    ) -> io::Result<Option<Disturbed>> {
+        match judged {
             Ok(judged) => {
-                let Some(doubt) = neighbours.doubt(judged, &self.so_far.printed_gaps) else {
+                let description = test.job.program.describe();
+                let report = judged.report(&description);
+                let task = test.job.task.as_ref().map(|exercise| &exercise.task);
+                let Some(disturbed) = Disturbed::of(judged, &report, task, &self.so_far.printed_gaps) else {
                     return Ok(None);
                 };
-                test.write_plain_report(judged)?;
-                (doubt, Some(test.folder.clone()))
+                report.write(&test.folder)?;
+                Ok(Some(Disturbed { folder: Some(test.folder.clone()), ..disturbed }))
             }
-            // The system can limit the number of processes.
             Err(error) if has_any_started() && !interrupt::running_seeds().is_empty() => {
                 fs::remove_dir_all(&test.folder)?;
-                (Doubt::new(format!("did not start ({error})")), None)
+                Ok(Some(Disturbed::without_start(error.to_string())))
             }
-            Err(_) => return Ok(None),
-        };
-        Ok(Some(Suspect { plan: test.plan.clone(), doubt, report }))
+            Err(_) => Ok(None),
+        }
     }
 
-    fn run_again(&mut self, job: &Job<'_>, subject: &Subject<'_>, suspect: Suspect) -> io::Result<u8> {
-        let Suspect { plan, doubt: Doubt { problem, .. }, report } = suspect;
-        let seed = plan.settings.seed;
-        print_note(&format_args!(
-            "seed {seed} {problem}, but other tests ran beside it; it runs again alone, and that result counts"
-        ));
-        first_exception::reset();
-
-        let test = self.test_creator(job, subject)(plan)?;
-        // In the store itself, the first run would count as a failed test.
-        if let Some(report) = report {
-            let kept = test.folder.join(FIRST_RUN);
-            fs::rename(&report, &kept).map_err(with_path(&report))?;
-            print_note(&format_args!("the first run of seed {seed} is in {}", page(&kept)));
+    /// Keeps a run until its test runs again.
+    fn postpone(&mut self, round: &Round<'_>, seed: u64, disturbed: Disturbed) -> io::Result<()> {
+        if disturbed.shows_fault {
+            round.has_fault.store(true, Ordering::Relaxed);
+        } else {
+            round
+                .overview
+                .note(&format!("{}; that shows no fault, so it runs again", disturbed.describe(seed)));
         }
-        let judged = self.run_announced(&test)?;
-        self.finish(test, judged, None)
+        let earlier = self.so_far.disturbed.insert(seed, disturbed).and_then(|earlier| earlier.folder);
+        earlier.map_or(Ok(()), |folder| fs::remove_dir_all(&folder).map_err(with_path(&folder)))
+    }
+
+    /// Returns the earlier run of a seed, whose report it moves into the `folder` of the last one.
+    pub(super) fn take_first_run(&mut self, seed: u64, folder: &Path) -> Option<Disturbed> {
+        let mut first = self.so_far.disturbed.remove(&seed)?;
+        let kept = folder.join(FIRST_RUN);
+        // `messenger clean` may have removed it.
+        first.run.report =
+            first.folder.take().and_then(|report| fs::rename(report, &kept).ok()).map(|()| page(&kept));
+        Some(first)
     }
 }

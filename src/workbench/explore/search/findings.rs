@@ -13,7 +13,8 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
 use crate::workbench::verdict::combined::{Combined, add_counts};
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::decision::decide;
+use crate::workbench::verdict::gap::Gaps;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -46,9 +47,6 @@ pub(crate) struct Findings {
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
     pub(crate) without_clients: usize,
-    /// Whether the check of refusals has reached its limit in any seed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_unchecked_refusals: bool,
     /// For each type of request of a workload program, the number of checked responses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) steps: BTreeMap<String, usize>,
@@ -171,7 +169,6 @@ impl Findings {
         self.unknown.add_shard(shard.unknown);
         self.messages = self.messages.saturating_add(shard.messages);
         self.without_clients = self.without_clients.saturating_add(shard.without_clients);
-        self.has_unchecked_refusals |= shard.has_unchecked_refusals;
         self.effects.add(shard.effects);
         add_counts(&mut self.steps, shard.steps);
         add_counts(&mut self.unsent, shard.unsent);
@@ -208,16 +205,14 @@ impl Findings {
         sum.occurred = sum.occurred.saturating_add(added.occurred);
     }
 
-    /// The gap of a seed in which the nodes have sent without end.
-    pub(crate) fn endless_messages(&self) -> Option<&Gap> {
-        self.gaps.iter().find(|gap| matches!(gap, Gap::Endless(_)))
+    /// The outcome of a complete search.
+    pub(crate) fn verdict(&self) -> Verdict {
+        decide([(self.verdict_of_seeds(), &self.gaps)]).verdict()
     }
 
-    /// The verdict of a complete search.
-    pub(crate) fn verdict(&self) -> Verdict {
+    fn verdict_of_seeds(&self) -> Verdict {
         match self.failures.count() {
             0 if self.unknown.are_too_many(self.seeds) || self.unknown.ends_search() => Verdict::Unknown,
-            0 if self.endless_messages().is_some() => Verdict::Unknown,
             0 => Verdict::Valid,
             _ if self.failures.has_confirmed() => Verdict::Invalid,
             _ => Verdict::Unknown,

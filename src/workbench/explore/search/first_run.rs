@@ -3,14 +3,17 @@
 use std::path::Path;
 use std::{fs, io};
 
-use super::runner::{Run, Runner, Start};
+use super::runner::{ProcessOutput, Run, Runner, Start};
 use crate::time::Duration;
+use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
-use crate::workbench::environment::settings::Settings;
+use crate::workbench::environment::settings::{Settings, TxnOptions};
 use crate::workbench::explore::Swarm;
 use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
-use crate::workbench::verdict::Results;
+use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::workload::properties;
 use crate::workbench::world::World;
 
@@ -18,35 +21,44 @@ use crate::workbench::world::World;
 pub(crate) const PREPARATION_SEED: u64 = u64::MAX;
 
 /// Whether the nodes left files in their data folders.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum DataFolder {
     Used,
     Empty,
+    #[default]
     Unchecked,
+}
+
+/// What the test before the first seed has shown.
+#[derive(Default)]
+pub(crate) struct FirstRun {
+    pub(crate) data_folder: DataFolder,
+    /// The test, if it shows a fault.
+    pub(crate) failed: Option<Run>,
 }
 
 /// Runs a short test without faults, and fits the scenarios of the swarm to it.
 ///
 /// The test is the same for all seeds and shards, so they agree if the runs of the nodes repeat.
-pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<DataFolder> {
+pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<FirstRun> {
     let mut settings = without_faults(runner.driver(), &swarm.fixed);
     // The test waits for a slow election.
     settings.search.requires_write = swarm.fixed.search.requires_write;
     let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
 
-    let data_folder = if runner.driver().has_processes() {
+    let (data_folder, output) = if runner.driver().has_processes() {
         let output = runner.run_processes(&mut world, Start::New, &|_| true)?;
         if interrupt::signal().is_some() {
             // A node that always hangs does so in this first test.
             let results = Results::of(&world);
             runner.report_if_interrupted(&Run::new(world, results, Some(output)));
-            return Ok(DataFolder::Unchecked);
+            return Ok(FirstRun::default());
         }
         let output = output.complete()?;
-        if has_files(&output.data()) { DataFolder::Used } else { DataFolder::Empty }
+        (if has_files(&output.data()) { DataFolder::Used } else { DataFolder::Empty }, Some(output))
     } else {
         runner.drive(&mut world, Start::New);
-        DataFolder::Unchecked
+        (DataFolder::Unchecked, None)
     };
 
     swarm.drawn.behaviour = Behaviour {
@@ -54,7 +66,31 @@ pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<Data
         calls_services: world.has_calls_to_services(),
         peers: peers(&world),
     };
-    Ok(data_folder)
+    Ok(FirstRun { data_folder, failed: if_failed(world, output) })
+}
+
+/// Returns a test before the first seed if it shows a fault. It can be too short for successes, or for values to spread.
+pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<Run> {
+    let results = Results::of(&world);
+    let is_fault = |reason: &Reason| match reason {
+        Reason::Anomaly => !results.lacks_values(&world),
+        reason => matches!(reason, Reason::Ended(Verdict::Invalid) | Reason::ProtocolError),
+    };
+    let is_certain = |gap: &Gap| matches!(gap.kind(), GapKind::Exception | GapKind::WrongRefusal);
+    let has_failed = results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain);
+    has_failed.then(|| Run::new(world, results, output))
+}
+
+/// Returns the gap of a search in which only a test before the first seed has failed.
+pub(super) fn gap(Run { results, .. }: &Run, report: Option<&str>) -> Gap {
+    let reason = results.gaps.first().map(Gap::to_string).or_else(|| results.explain().into_iter().next());
+    let report = report.map(|page| format!("; report: {page}")).unwrap_or_default();
+    let text = format!(
+        "in the test before the first seed, {}{report}; look for a file that only the first start of a node lacks, or \
+         search longer",
+        reason.unwrap_or_default()
+    );
+    Gap::new(GapKind::FailedRun, text)
 }
 
 fn peers(world: &World) -> Peers {
@@ -87,6 +123,7 @@ pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
         time_limit,
         recovery,
         seed: PREPARATION_SEED,
+        transactions: TxnOptions { models: fixed.transactions.models.clone(), ..TxnOptions::default() },
         ..default
     }
 }

@@ -35,7 +35,7 @@ pub(crate) use self::choose::Measurement;
 pub(crate) use self::coverage::{Coverage, IdleNetwork};
 pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
-pub(crate) use self::first_run::{DataFolder, PREPARATION_SEED, observe};
+pub(crate) use self::first_run::{DataFolder, FirstRun, PREPARATION_SEED, observe};
 use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Reduction, ReductionLimits, Unconfirmed, reduce};
@@ -56,7 +56,8 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::verdict::combined::Combined;
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::properties;
 use crate::workbench::world::plan::Plan;
 
@@ -119,16 +120,18 @@ pub(crate) enum Found<S> {
 /// Runs the seeds, and adds each to `findings`, which stay valid after an error.
 ///
 /// A signal ends the search without an error. The seeds that it interrupts get a report, but are not counted.
+/// `failed` is a test before the first seed. It becomes a gap, unless a seed shows a fault too.
 pub(crate) fn search<O: Observer>(
     runner: &Runner<'_>,
     seeds: &Seeds,
+    mut failed: Option<Run>,
     options: Options,
     observer: &O,
     findings: &mut Findings,
 ) -> io::Result<Vec<Found<O::Summary>>> {
     let started = Instant::now();
     if runner.driver() == Driver::Traced && options.shares_starts {
-        copy_check::check(runner, &seeds.swarm, options.first_seed);
+        failed = failed.or(copy_check::check(runner, &seeds.swarm, options.first_seed));
     }
     let state = Mutex::new(State { findings, found: Vec::new(), next: 0, reported: Gaps::default() });
     let search = Search { runner, seeds, options, observer, started, state };
@@ -141,7 +144,11 @@ pub(crate) fn search<O: Observer>(
     });
     runner.check_stopped()?;
 
-    let mut found = search.state.into_inner().expect("no thread panicked").found;
+    let State { findings, mut found, .. } = search.state.into_inner().expect("no thread panicked");
+    if let Some(run) = failed.filter(|_| findings.verdict() == Verdict::Valid && findings.seeds > 0) {
+        let (references, _) = observer.write_report(&run);
+        findings.gaps.add(first_run::gap(&run, references.report.as_deref()));
+    }
     if !options.keeps_going {
         // Other threads can have found more before they saw the first failure.
         found.sort_by_key(|found| matches!(found, Found::Endless { .. }));
@@ -241,7 +248,7 @@ impl<'a, O: Observer> Search<'a, O> {
             run = recovered;
         }
         // Only the journal shows that a node contends for a key, and has not stopped.
-        if run.results.gaps.iter().any(|gap| matches!(gap, Gap::Stopped(_))) {
+        if run.results.gaps.iter().any(|gap| gap.kind() == GapKind::Stopped) {
             let settings = run.world.settings().clone();
             run = self.runner.simulate_for_report(Plan { settings, ..plan.clone() }).unwrap_or(run);
         }
@@ -318,16 +325,12 @@ impl<'a, O: Observer> Search<'a, O> {
         let shown = Combined::of_test(&run.world, plan);
 
         let mut state = self.state();
-        let is_endless = gaps.iter().any(|gap| matches!(gap, Gap::Endless(_)));
-        state.findings.gaps.extend(gaps.iter().map(|gap| match gap {
-            Gap::Endless(_) => gap.clone(),
-            _ => gap.in_seed(seed, references.report.as_deref()),
-        }));
+        let is_endless = gaps.iter().any(|gap| gap.kind() == GapKind::Endless);
+        state.findings.gaps.extend(gaps.iter().map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.add_seed(&tried, shown);
         if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
         }
-        state.findings.has_unchecked_refusals |= run.results.has_unchecked_refusals;
         state.findings.add_outside_peers(run.world.waits().outside_peers.iter().cloned());
         state.findings.crossing =
             state.findings.crossing.take().or_else(|| run.world.waits().crossing.clone());

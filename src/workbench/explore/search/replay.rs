@@ -11,6 +11,7 @@ use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::text::format::counted;
 use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::plan::Plan;
@@ -114,7 +115,7 @@ impl Replay {
     /// Returns the gap of a pass for which most seeds were unknown, or the checker could not decide one.
     pub(crate) fn gap(&self) -> Option<Gap> {
         (self.unknown > self.passed)
-            .then_some(Gap::UnknownSeeds)
+            .then_some(Gap::from(GapKind::UnknownSeeds))
             .or_else(|| self.undecided.map(Gap::of_undecided))
     }
 

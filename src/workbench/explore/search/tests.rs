@@ -123,7 +123,7 @@ struct Searched {
 fn run_search(subject: &Subject<'_>, seeds: &Seeds, options: Options) -> Searched {
     let (recorder, mut findings) = (Recorder::default(), Findings::default());
     let found =
-        search(&Runner::new(subject, Path::new("")), seeds, options, &recorder, &mut findings).unwrap();
+        search(&Runner::new(subject, Path::new("")), seeds, None, options, &recorder, &mut findings).unwrap();
     let [ended, reported] = [recorder.ended, recorder.reported].map(|seeds| seeds.into_inner().unwrap());
     Searched { found, findings, ended, reported }
 }
@@ -202,7 +202,8 @@ fn runs_that_differ_are_a_failure() {
 fn an_error_of_the_observer_stops_the_search_and_keeps_the_findings() {
     let (subject, mut findings) = (nodes(|_| AT_ONCE), Findings::default());
     let recorder = Recorder { fails_at: Some(1), ..Recorder::default() };
-    let ended = search(&Runner::new(&subject, Path::new("")), &seeds(&[]), OPTIONS, &recorder, &mut findings);
+    let ended =
+        search(&Runner::new(&subject, Path::new("")), &seeds(&[]), None, OPTIONS, &recorder, &mut findings);
     assert_eq!(ended.err().unwrap().to_string(), "disk full");
     assert_eq!(findings.seeds, 2);
 }

@@ -1,0 +1,102 @@
+//! The one way to a pass. Exit statuses, last lines, points, `JUnit` and JSON all follow from [`decide`].
+
+use super::gap::{Gap, Gaps};
+use crate::workbench::checker::Verdict;
+
+/// The outcome of one run or of several, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Decision {
+    Passed,
+    /// A pass with gaps that only warn. `--strict` fails it.
+    Warned,
+    /// A run has no verdict, or a gap with evidence of a fault.
+    Unknown,
+    Failed,
+}
+
+/// Returns the outcome of runs, each with its verdict and its gaps. No run can make up for another.
+pub(crate) fn decide<'a>(runs: impl IntoIterator<Item = (Verdict, &'a Gaps)>) -> Decision {
+    let of_run = |(verdict, gaps): (Verdict, &Gaps)| match verdict {
+        Verdict::Invalid => Decision::Failed,
+        Verdict::Unknown => Decision::Unknown,
+        Verdict::Valid if gaps.iter().any(Gap::blocks_pass) => Decision::Unknown,
+        Verdict::Valid if gaps.is_empty() => Decision::Passed,
+        Verdict::Valid => Decision::Warned,
+    };
+    runs.into_iter().map(of_run).max().unwrap_or(Decision::Passed)
+}
+
+impl Decision {
+    pub(crate) fn is_pass(self) -> bool {
+        self <= Self::Warned
+    }
+
+    /// The verdict that a command prints.
+    pub(crate) const fn verdict(self) -> Verdict {
+        match self {
+            Self::Passed | Self::Warned => Verdict::Valid,
+            Self::Unknown => Verdict::Unknown,
+            Self::Failed => Verdict::Invalid,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::verdict::gap_kind::GapKind;
+
+    const BLOCKING: [GapKind; 9] = [
+        GapKind::Unhandled,
+        GapKind::Stopped,
+        GapKind::WrongRefusal,
+        GapKind::Endless,
+        GapKind::Exception,
+        GapKind::Undecided,
+        GapKind::BypassedFault,
+        GapKind::FailedRun,
+        GapKind::DifferentPrograms,
+    ];
+    const WARNING: [GapKind; 4] =
+        [GapKind::OwnNode, GapKind::Unobserved, GapKind::LateResponse, GapKind::Other];
+
+    fn decide_on(runs: &[(Verdict, Gaps)]) -> Decision {
+        decide(runs.iter().map(|(verdict, gaps)| (*verdict, gaps)))
+    }
+
+    #[test]
+    fn only_a_gap_with_evidence_blocks_a_pass() {
+        let with = |kind: GapKind| decide_on(&[(Verdict::Valid, Gaps::from_iter([kind.into()]))]);
+        assert_eq!(BLOCKING.map(with), [Decision::Unknown; 9]);
+        assert_eq!(WARNING.map(with), [Decision::Warned; 4]);
+        assert_eq!(decide_on(&[(Verdict::Valid, Gaps::default())]), Decision::Passed);
+    }
+
+    #[test]
+    fn a_further_failed_run_or_blocking_gap_never_improves_an_outcome() {
+        let kinds = [&BLOCKING[..], &WARNING.repeat(9)].concat();
+        for seed in 0..5_000 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let count = rng.usize(1..4);
+            let run = |_| {
+                let verdict =
+                    rng.choice([Verdict::Valid, Verdict::Valid, Verdict::Unknown, Verdict::Invalid]).unwrap();
+                let gaps = (0..rng.usize(..3)).map(|_| Gap::new(*rng.choice(&kinds).unwrap(), rng.u8(..2)));
+                (verdict, gaps.collect())
+            };
+            let runs: Vec<(Verdict, Gaps)> = (0..count).map(run).collect();
+            let before = decide_on(&runs);
+
+            for (verdict, least) in
+                [(Verdict::Unknown, Decision::Unknown), (Verdict::Invalid, Decision::Failed)]
+            {
+                let mut more = runs.clone();
+                more.insert(rng.usize(..=count), (verdict, Gaps::default()));
+                assert_eq!(decide_on(&more), before.max(least), "seed {seed}");
+            }
+            let mut blocked = runs;
+            blocked[rng.usize(..count)].1.add(rng.choice(BLOCKING).unwrap());
+            assert_eq!(decide_on(&blocked), before.max(Decision::Unknown), "seed {seed}");
+        }
+    }
+}
