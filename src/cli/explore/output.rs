@@ -246,7 +246,7 @@ fn json(seed: &EndedSeed<'_>, gaps: &Gaps) -> serde_json::Value {
     json!({
         "seed": tried.seed,
         "scenario": search.scenario.name,
-        "verdict": tried.verdict.name(),
+        "verdict": seed.verdict.name(),
         "failure": tried.failure.as_ref().map(|failure| &failure.signature),
         "difference": difference,
         "gaps": gaps.sentences(),

@@ -23,6 +23,7 @@ use crate::workbench::explore::search::{
 use crate::workbench::explore::{FoundFailure, Tried};
 use crate::workbench::text::flag::REGRESSIONS;
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::{self, Workload};
@@ -103,6 +104,11 @@ pub(super) fn run(
         }
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
+            findings.gaps.extend(replay.as_ref().and_then(Replay::gap).filter(Gap::blocks_pass));
+            findings.gaps.extend(run.results.endless_gap(tried.seed));
+            if run.results.reasons.contains(&Reason::Undecided) {
+                findings.gaps.add(Gap::of_undecided(tried.seed));
+            }
             findings.gaps.add(Gap::new(
                 GapKind::UnknownPlan,
                 format!("the verdict of the saved plan {} is unknown", name(&file)),
@@ -116,8 +122,13 @@ pub(super) fn run(
         let (references, summary) =
             output.report(&run, Size::Reduced { plan: &plan, saved: Some(&file), original: None })?;
         findings.add_saved_failure(&name(&file), &tried, &failure.signature, references.clone());
-        let seed =
-            EndedSeed { tried: &tried, difference: None, references: &references, is_new_failure: true };
+        let seed = EndedSeed {
+            tried: &tried,
+            verdict: tried.verdict,
+            difference: None,
+            references: &references,
+            is_new_failure: true,
+        };
         output.on_seed(&seed, findings)?;
         failures.push((format!("{} still fails: {}", file.display(), failure.signature), summary));
         if !args.keep_going {

@@ -104,7 +104,8 @@ impl Grader<'_> {
             return graded;
         }
         // `test --last` finds a failure by its report. The store has to record a failure without one.
-        let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
+        let has_own_report =
+            graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete && !test.is_passed());
         // A task that is interrupted or has no program has not failed, and must not hide the failure of another task.
         if has_own_report || check_signal().is_err() || attempt.program_path().is_err() {
             return graded;

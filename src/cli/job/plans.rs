@@ -75,6 +75,7 @@ pub(in crate::cli) fn is_saved_failure(file: &Path, plan: &Plan) -> bool {
         name.starts_with(plan.workload.name()) && hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok()
     };
     plan.seed_counts.is_some()
+        || plan.origin.is_from_search()
         || file.parent().is_some_and(|folder| folder.ends_with(REGRESSIONS_FOLDER))
         || file.file_stem().and_then(OsStr::to_str).is_some_and(has_hash)
 }

@@ -9,6 +9,7 @@ use crate::workbench::report::outcome::{FirstRun, Outcome};
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::verdict::line::Line;
 
 pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
@@ -44,10 +45,11 @@ pub(in crate::cli) fn outcome(ended: &Outcome, footer: Option<String>) -> CaseOu
         Some(_) => ended.gaps.lines().chain(ended.gaps.help()).collect(),
         None => reasons,
     };
+    let second = if ended.gaps.has_kind(GapKind::FailedRun) { ended.verdict } else { ended.status() };
     let first_run = ended.first_run.iter().flat_map(|FirstRun { verdict, reason, .. }| {
         [
             format!("first run, beside other tests: {}: {reason}", verdict.name()),
-            format!("second run: {}", ended.verdict.name()),
+            format!("second run: {}", second.name()),
         ]
     });
     let lines = reasons.into_iter().chain(ended.lines.leads()).chain(first_run).chain(footer);

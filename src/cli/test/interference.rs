@@ -7,7 +7,8 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
 use crate::workbench::report::Report;
 use crate::workbench::report::outcome::{FirstRun, Outcome, Status};
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::Reason;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
 
 /// The text of `EADDRINUSE`, which each runtime prints.
@@ -27,12 +28,12 @@ pub(super) struct Disturbed {
 }
 
 impl Disturbed {
-    /// Returns `None` if a run needs no second one. Earlier tests have already shown the `known` gaps.
+    /// Returns `None` if a run needs no second one. `late` is its gap of a late response, if that is new.
     pub(super) fn of(
         judged: &Judged,
         report: &Report<'_>,
         task: Option<&Task>,
-        known: &Gaps,
+        late: Option<Gap>,
     ) -> Option<Self> {
         let Judged { world, results, ending, .. } = judged;
         if !world.waits().ran_beside_others {
@@ -41,12 +42,9 @@ impl Disturbed {
         let mut outcome = Outcome::of(report);
         let task = task.filter(|_| outcome.verdict == Status::Valid);
         task.inspect(|task| task.check_rules(report, &mut outcome));
-        let late = Gap::of_late_response(world).filter(|gap| !known.contains(gap));
         let reason = outcome.reason().or_else(|| late.map(|gap| gap.line()))?;
 
-        let gaps = outcome.gaps.sentences();
-        let mut texts = outcome.explanations.iter().chain(&gaps).chain(&ending.last_words);
-        let shows_fault = if texts.any(|text| text.to_lowercase().contains(PORT_IS_TAKEN)) {
+        let shows_fault = if lacked_port(judged, &outcome) || results.gave_up_on_service(world) {
             false
         } else if ending.cut_short.is_some() {
             results.verdict == Verdict::Invalid && world.is_abandoned()
@@ -83,4 +81,18 @@ impl Disturbed {
         let text = format!("{}{report}; alone it was valid, so {SHARED_STATE}", self.describe(seed));
         self.shows_fault.then(|| Gap::new(GapKind::FailedRun, text))
     }
+}
+
+/// Whether a node has ended, or has written an exception, because another test had its port. That causes no wrong result.
+fn lacked_port(Judged { world, results, ending, .. }: &Judged, outcome: &Outcome) -> bool {
+    let names_port = |text: &String| text.to_lowercase().contains(PORT_IS_TAKEN);
+    let is_wrong = |reason: &Reason| {
+        *reason == Reason::ProtocolError || (*reason == Reason::Anomaly && !results.lacks_values(world))
+    };
+    // No runtime ends with a signal after this error.
+    let has_exited = results.failure.as_ref().is_some_and(|failure| !failure.reason.contains("signal"));
+    let is_cause = (has_exited && ending.last_words.iter().any(names_port))
+        || (results.failure.is_none() && outcome.stderr_cause.iter().any(names_port))
+        || outcome.blocking_gap().is_some_and(|gap| names_port(&gap.to_string()));
+    is_cause && !results.reasons.iter().any(is_wrong)
 }

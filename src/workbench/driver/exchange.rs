@@ -2,7 +2,7 @@
 //!
 //! The times in a journal do not show the cause of a message: fast timers look like a chain, and a busy machine breaks a
 //! real one. So the nodes run on without clients: first as usual, then without any input, and then with only each other's
-//! requests. Their messages are endless if one link is busy all the time, all links stop without the input, and that link
+//! requests. Their messages are endless if one link is busy all the time, its sender stops without the input, and that link
 //! goes on with the requests. A timer that awaits each call needs the responses, and any other timer does not stop at all.
 //! Links to services do not count, because a correct node can read many keys after each sleep.
 //!
@@ -25,6 +25,9 @@ pub(super) const PERIOD: Duration = DEADLINE_MIN;
 
 /// The mean number of requests in a period of a busy link.
 const BUSY_REQUESTS: usize = 20;
+
+/// Maximum messages on one link that a message of a timer explains.
+const CAUSED_MAX: usize = 20;
 
 /// Which of each other's messages the nodes get in a period.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -104,7 +107,11 @@ pub(super) fn find_endless(
     // Missing responses cause retries. These would look like a timer in a later part, but keep no link busy.
     let is_idle = |links: &Links| links.get(&link).is_none_or(|&(count, _)| count < BUSY_REQUESTS / 2);
     // A timer on another link can cause the messages of this one, such as acknowledgements without `in_reply_to`.
-    if !is_mostly(&Links::is_empty, Input::Withheld)? || is_mostly(&is_idle, Input::OnlyRequests)? {
+    let lacks_timer = |links: &Links| {
+        let to_sender = links.iter().filter(|((_, dest), _)| *dest == link.0).map(|(_, (count, _))| count);
+        !links.contains_key(&link) && to_sender.sum::<usize>() * CAUSED_MAX * PERIODS < count
+    };
+    if !is_mostly(&lacks_timer, Input::Withheld)? || is_mostly(&is_idle, Input::OnlyRequests)? {
         return Ok(None);
     }
 
@@ -159,12 +166,15 @@ mod tests {
     }
 
     #[test]
-    fn acknowledgements_of_a_timer_on_another_link_are_not_endless() {
-        let acknowledgement = (1, r#"{"dest":"n0","body":{"type":"ack"}}"#);
-        assert!(!is_endless_with_lines(|input, _| {
-            let count = if input == Input::Withheld { 0 } else { 500 };
-            [vec![(0, GOSSIP)], vec![acknowledgement; count]].concat()
-        }));
+    fn a_timer_on_another_link_explains_acknowledgements_but_no_storm() {
+        let is_endless = |of_timer| {
+            is_endless_with_lines(|input, _| {
+                let count = if input == Input::Withheld { 0 } else { 500 };
+                [vec![(0, GOSSIP); of_timer], vec![(1, r#"{"dest":"n0","body":{"type":"ack"}}"#); count]]
+                    .concat()
+            })
+        };
+        assert!(!is_endless(250) && is_endless(2));
     }
 
     #[test]

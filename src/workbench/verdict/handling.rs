@@ -15,7 +15,7 @@ use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::hung::{Hung, NODES_MAX, is_contending, may_be_of_machine};
 use crate::workbench::text::format::list_at_most;
-use crate::workbench::world::{EndedRequest, RequestEnd, World};
+use crate::workbench::world::{EndedRequest, RequestEnd, World, is_served};
 
 /// Minimum failed requests of a type that are evidence of a fault. Fewer can fail by chance.
 const FAILURES_MIN: u32 = 3;
@@ -33,8 +33,9 @@ pub(crate) struct Handling {
     /// The type, the node and the error code of each other request, unless a fault explains it. A timeout has no code.
     failed: BTreeSet<(String, usize, Option<i64>)>,
     /// For each type and node, the number of these requests that a correct node would have handled.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    evidence: Evidence,
+    ///
+    /// In the summary of an earlier version, it is missing, and each failure is evidence.
+    evidence: Option<Evidence>,
     /// For each type, the description of a test in which all its requests hung at a node. Another test cannot disprove that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     hung: BTreeMap<String, String>,
@@ -42,12 +43,8 @@ pub(crate) struct Handling {
 
 impl Handling {
     /// The result of no test.
-    pub(crate) const NONE: Self = Self {
-        handled: BTreeSet::new(),
-        failed: BTreeSet::new(),
-        evidence: BTreeMap::new(),
-        hung: BTreeMap::new(),
-    };
+    pub(crate) const NONE: Self =
+        Self { handled: BTreeSet::new(), failed: BTreeSet::new(), evidence: None, hung: BTreeMap::new() };
 
     pub(crate) fn of(world: &World) -> Self {
         let by_type = world.requests_by_type();
@@ -93,17 +90,22 @@ impl Handling {
         Self {
             handled: by_all.map(|(node, kind)| (kind.to_owned(), node)).collect(),
             failed: failed.into_iter().map(entry).collect(),
-            evidence,
+            evidence: Some(evidence),
             hung: kinds.into_iter().filter_map(describe_hung).collect(),
         }
     }
 
     /// Adds another test of the same program.
     pub(crate) fn add(&mut self, other: Self) {
+        let mut of_failures = Evidence::new();
+        for (kind, node, _) in &other.failed {
+            of_failures.entry(kind.clone()).or_default().insert(format!("n{node}"), FAILURES_MIN);
+        }
         self.handled.extend(other.handled);
         self.failed.extend(other.failed);
-        for (kind, counts) in other.evidence {
-            let sums = self.evidence.entry(kind).or_default();
+        let evidence = self.evidence.get_or_insert_default();
+        for (kind, counts) in other.evidence.unwrap_or(of_failures) {
+            let sums = evidence.entry(kind).or_default();
             for (node, count) in counts {
                 let sum = sums.entry(node).or_default();
                 *sum = sum.saturating_add(count);
@@ -131,7 +133,8 @@ impl Handling {
         let mut hung = self.hung.clone();
         for (kind, (nodes, codes)) in by_kind {
             let description = describe(kind, &nodes, &codes);
-            let counts = nodes.iter().filter_map(|node| self.evidence.get(kind)?.get(&format!("n{node}")));
+            let counts =
+                nodes.iter().filter_map(|node| self.evidence.as_ref()?.get(kind)?.get(&format!("n{node}")));
             if counts.copied().fold(0, u32::saturating_add) >= FAILURES_MIN {
                 hung.remove(kind);
                 gaps.push(Gap::new(GapKind::Unhandled, description));
@@ -151,8 +154,13 @@ fn count_evidence(
     is_mistake: impl Fn(&EndedRequest) -> bool,
 ) -> Evidence {
     let by_type = world.requests_by_type();
-    // A follower can refuse with the error that its library has for any failure.
-    let is_follower = |node| can_have_followers(world) && by_type.handled().all(|(other, _)| other != node);
+    // A follower can refuse with the error that its library has for any failure. It serves nothing from then on.
+    let served = world.history().iter().filter(|one| is_served(one) && !one.is_local);
+    let last_served: BTreeMap<_, _> = served.map(|one| (one.node, one.interval.invoked)).collect();
+    let is_follower = |request: &EndedRequest| {
+        can_have_followers(world)
+            && last_served.get(&request.node).is_none_or(|&at| at < request.interval.invoked)
+    };
     let index = LazyCell::new(|| CallIndex::of(world));
     let mut contends = BTreeMap::new();
     let mut is_slow = |request: &EndedRequest| {
@@ -165,7 +173,7 @@ fn count_evidence(
     for request in failed {
         let count = if is_mistake(request) {
             FAILURES_MIN
-        } else if is_follower(request.node)
+        } else if is_follower(request)
             || may_be_of_machine(world, request.interval)
             || (request.end == RequestEnd::Timeout && is_slow(request))
         {
@@ -199,7 +207,7 @@ mod tests {
     fn failed(kind: &str, nodes: impl IntoIterator<Item = usize>, code: Option<i64>) -> Handling {
         let failed: BTreeSet<_> = nodes.into_iter().map(|node| (kind.to_owned(), node, code)).collect();
         let counts = failed.iter().map(|(_, node, _)| (format!("n{node}"), FAILURES_MIN)).collect();
-        Handling { failed, evidence: [(kind.to_owned(), counts)].into(), ..Handling::default() }
+        Handling { failed, evidence: Some([(kind.to_owned(), counts)].into()), ..Handling::default() }
     }
 
     fn sentences(handling: &Handling) -> Vec<String> {
@@ -238,8 +246,15 @@ mod tests {
     }
 
     #[test]
+    fn each_failure_in_an_earlier_summary_is_evidence() {
+        let mut sum = Handling::default();
+        sum.add(serde_json::from_str(r#"{"handled": [], "failed": [["cas", 1, 10]]}"#).unwrap());
+        assert_eq!(sentences(&sum), ["never handled: cas at n1; the requests got error 10"]);
+    }
+
+    #[test]
     fn the_evidence_of_several_tests_adds_up() {
-        let evidence = [("add".to_owned(), [("n1".to_owned(), 1)].into())].into();
+        let evidence = Some([("add".to_owned(), [("n1".to_owned(), 1)].into())].into());
         let test = Handling { evidence, ..failed("add", [1], None) };
         let mut sum = Handling::default();
         for _ in 1..FAILURES_MIN {

@@ -167,11 +167,20 @@ impl Results {
     /// Whether the test shows no fault of a node: it is valid or lacks results, which a busy machine explains.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn shows_no_fault(&self) -> bool {
-        let lacks_results =
-            |reason: &Reason| matches!(reason, Reason::NotObserved(_) | Reason::NothingChecked);
+        let lacks_results = |reason: &Reason| {
+            matches!(reason, Reason::NotObserved(_) | Reason::NothingChecked | Reason::Unread(_))
+        };
         let is_busy = self.main_reason() == Some(&Reason::BusyMachine)
             || (self.verdict == Verdict::Unknown && self.reasons.iter().all(lacks_results));
         (self.verdict == Verdict::Valid || is_busy) && !self.gaps.iter().any(super::gap::Gap::blocks_pass)
+    }
+
+    /// Whether a node has refused `init` after a call to a service. While many nodes start, that call can time out.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn gave_up_on_service(&self, world: &World) -> bool {
+        let kind = self.failure.as_ref().map(|failure| &failure.kind);
+        matches!(kind, Some(FailureKind::Protocol(ProtocolErrorKind::WrongResponse { request: "init", .. })))
+            && world.has_calls_to_services()
     }
 
     fn has_exception(&self) -> bool {

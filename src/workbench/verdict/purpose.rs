@@ -2,6 +2,7 @@
 
 #[cfg(all(unix, feature = "cli"))]
 use super::gap::Gap;
+#[cfg(all(unix, feature = "cli"))]
 use super::gap_kind::GapKind;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;

@@ -12,6 +12,7 @@ use super::spans::Spans;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::environment::journal::Entry;
+use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::trace::pairing::REACTION_MAX;
 use crate::workbench::world::World;
 
@@ -28,6 +29,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// See the [module](self). It describes one node.
 pub(super) struct Setbacks {
     reaction: Duration,
+    /// Maximum time for which a line about a key can be late.
+    delay_max: Duration,
     /// In the order of their sending.
     responses: Vec<Response>,
     faults: Spans,
@@ -79,14 +82,14 @@ impl Setbacks {
         };
         let wait = |call: &Call| call.wait(is_real_time);
         // The journal lacks the calls by sockets.
-        let has_sockets = world.waits().uses_sockets || world.waits().has_connected_nodes;
-        let of_sockets = has_sockets.then_some((Instant::START, Instant::END));
+        let of_sockets = has_socket_calls(world).then_some((Instant::START, Instant::END));
         let of_calls = calls.iter().filter_map(after_error).chain(calls.iter().map(wait));
         let fatal =
             || calls.iter().filter(|call| call.result.as_ref().is_none_or(|result| result.code.is_some()));
 
         Self {
             reaction,
+            delay_max: if is_real_time { BACKOFF_MAX } else { Duration::ZERO },
             faults: fault_times(world, node, reaction),
             failures: refusals(is_refusal).chain(of_calls).chain(of_sockets).collect(),
             key_refusals: refusals(is_about_key).collect(),
@@ -105,7 +108,10 @@ impl Setbacks {
     pub(super) fn explain(&self, origin: Origin, at: Instant) -> bool {
         match (origin, self.crashed_request(at)) {
             (Origin::Program, _) => false,
-            (Origin::ProgramOrKey, None) => self.key_refusals.contain(at) || self.key_errors.contain(at),
+            (Origin::ProgramOrKey, None) => {
+                let since = self.earliest_event(at);
+                self.key_refusals.overlap(since, at) || self.key_errors.overlap(since, at)
+            }
             // Another request can have crashed at the same time.
             (Origin::ProgramOrKey, Some(since)) => {
                 self.has_failure(since, at) && self.key_refusals.contain(at)
@@ -113,6 +119,12 @@ impl Setbacks {
             (Origin::ProgramOrCall, None) => self.failures.contain(at) || self.faults.contain(at),
             (Origin::ProgramOrCall, Some(since)) => self.has_failure(since, at),
         }
+    }
+
+    /// Returns the earliest time of the event that a line is about. A fault or a busy machine can delay the line.
+    fn earliest_event(&self, at: Instant) -> Instant {
+        let since = self.faults.start_of(at).unwrap_or(at);
+        Instant::from_micros(since.as_micros().saturating_sub(self.delay_max.as_micros()))
     }
 
     /// Returns the arrival of the request that got error 13 directly after this time, unless another response is as near.
@@ -172,6 +184,13 @@ impl Call {
         };
         (self.sent + TIMEOUT_MIN, last)
     }
+}
+
+/// Whether nodes have used sockets to reach each other or another program.
+fn has_socket_calls(world: &World) -> bool {
+    let waits = world.waits();
+    let has_traffic = || world.journal().entries().iter().any(|entry| is_socket_body(&entry.body));
+    waits.has_connected_nodes || !waits.outside_peers.is_empty() || (waits.uses_sockets && has_traffic())
 }
 
 /// Returns the times of the faults that can affect a node. A call that the journal lacks can also fail during the recovery.

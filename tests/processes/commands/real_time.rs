@@ -23,6 +23,7 @@ for line in sys.stdin:
         if has('locks'): fcntl.flock(lock := open('n0.lock', 'w'), fcntl.LOCK_EX | fcntl.LOCK_NB)
         start = open('store/starts').read().split().index(str(os.getpid())) + 1
         if has('crashes-once') and start == 3: print('the third start', file=sys.stderr, flush=True), signal.raise_signal(signal.SIGSEGV)
+        if has('names-port'): print('no metrics: Address already in use', file=sys.stderr, flush=True)
         if has('listens'): server = socket.create_server(('127.0.0.1', int(sys.argv[-1])))
     elif has('first-are-silent') and start <= 18:
         continue
@@ -125,7 +126,7 @@ fn a_second_run_does_not_hide_a_crash() {
 
 #[test]
 fn a_wrong_result_is_invalid_only_if_the_test_also_fails_alone() {
-    for (mistakes, status) in [("wrong-in-3", 2), ("wrong-in-3 wrong-in-4", 1)] {
+    for (mistakes, status) in [("names-port wrong-in-3", 2), ("wrong-in-3 wrong-in-4", 1)] {
         let Some(root) = &prepare() else { return };
         let output =
             run_in(root, &format!("test --task 1 --time-limit 3 --bin ./node.py -- {mistakes}"), status);
@@ -170,6 +171,13 @@ fn a_programming_error_fails_again_alone() {
     let Some(root) = &prepare() else { return };
     let output = run_in(root, "test --task 1 --time-limit 2 --bin ./node.py -- throws fails", 1);
     assert!(output.contains("KeyError") && output.contains("INVALID"), "{output}");
+}
+
+#[test]
+fn an_exception_that_repeats_alone_needs_no_advice_about_other_tests() {
+    let Some(root) = &prepare() else { return };
+    let output = run_in(root, "test --task 1 --time-limit 2 --bin ./node.py -- throws", 2);
+    assert!(output.matches("runs again alone").count() == 1 && !output.contains("--jobs 1"), "{output}");
 }
 
 #[test]

@@ -70,8 +70,9 @@ fn prepare(start: &str) -> Option<std::path::PathBuf> {
 #[test]
 fn a_failure_is_unknown_only_if_a_node_has_read_an_old_file_that_it_changes() {
     for (start, status) in [
-        ("open('state', 'a+')", 2),
-        ("open('state', 'r+')", 2),
+        ("file = open('state', 'a+'); file.seek(0); file.read()", 2),
+        ("open('state', 'r+').read()", 2),
+        ("open('state', 'a+').write('a')", 1),
         ("open('state').read(); open('state', 'w')", 2),
         ("open('state', 'a').write('a'); open('state').read()", 2),
         ("open('state').read(); open('new', 'w').write('a'); os.rename('new', 'state')", 2),

@@ -378,7 +378,9 @@ impl<'a> Runner<'a> {
         }
         let first_run = self.take_first_run(seed, &folder);
         if outcome.checked_verdict() == Verdict::Valid {
-            outcome.gaps.extend(first_run.as_ref().and_then(|first| first.gap(seed)));
+            // A second run with its own evidence has confirmed the first one.
+            let unconfirmed = first_run.as_ref().filter(|_| outcome.is_passed());
+            outcome.gaps.extend(unconfirmed.and_then(|first| first.gap(seed)));
             outcome.seeds = replay.map(Replay::to_string);
             outcome.gaps.extend(replay.and_then(Replay::gap));
             outcome.gaps.extend(job.gaps(self.line));

@@ -22,6 +22,8 @@ use crate::workbench::driver::admission::has_any_started;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::interrupt;
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::verdict::gap::Gap;
+use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum failed tests that run again alone. With a shared file, each test can fail beside others and pass alone.
@@ -44,9 +46,16 @@ impl Runner<'_> {
         jobs: usize,
     ) -> io::Result<u8> {
         let status = self.run_rounds(job, subject, jobs);
-        // In the store itself, a run without a second one would count as a failed test.
-        for folder in mem::take(&mut self.so_far.disturbed).into_values().filter_map(|run| run.folder) {
-            let _ = fs::remove_dir_all(folder);
+        // A run without a second one keeps its report only if it has a fault that no other report shows.
+        let has_failure = !self.decision().is_pass();
+        for (seed, run) in mem::take(&mut self.so_far.disturbed) {
+            match &run.folder {
+                Some(folder) if run.shows_fault && !has_failure => {
+                    print_note(&format_args!("{}; report: {}", run.describe(seed), page(folder)));
+                }
+                Some(folder) => drop(fs::remove_dir_all(folder)),
+                None => {}
+            }
         }
         status
     }
@@ -66,7 +75,7 @@ impl Runner<'_> {
         Ok(0)
     }
 
-    /// Runs failed tests alone, until one is invalid. Their first runs count too, so the status is not 0.
+    /// Runs failed tests alone, until one fails again. Their first runs count too, so the status is not 0.
     fn confirm(&mut self, job: &Job<'_>, subject: &Subject<'_>) -> io::Result<u8> {
         let mut failed: Vec<_> = self.so_far.disturbed.iter().filter(|(_, run)| run.shows_fault).collect();
         failed.sort_by_key(|(_, run)| Reverse(run.weight));
@@ -84,7 +93,8 @@ impl Runner<'_> {
             let test = self.test_creator(job, subject)(plan)?;
             let judged = self.run_announced(&test)?;
             let status = self.finish(test, judged, None)?;
-            if status != unknown {
+            let was_valid_alone = self.runs.last().is_some_and(|(_, gaps)| gaps.has_kind(GapKind::FailedRun));
+            if status != unknown || !was_valid_alone {
                 return Ok(status);
             }
         }
@@ -165,7 +175,10 @@ impl Runner<'_> {
                 let description = test.job.program.describe();
                 let report = judged.report(&description);
                 let task = test.job.task.as_ref().map(|exercise| &exercise.task);
-                let Some(disturbed) = Disturbed::of(judged, &report, task, &self.so_far.printed_gaps) else {
+                let is_first = !self.so_far.disturbed.contains_key(&test.plan.settings.seed);
+                let late = Gap::of_late_response(&judged.world)
+                    .filter(|gap| is_first && !self.so_far.printed_gaps.contains(gap));
+                let Some(disturbed) = Disturbed::of(judged, &report, task, late) else {
                     return Ok(None);
                 };
                 report.write(&test.folder)?;
@@ -182,7 +195,9 @@ impl Runner<'_> {
     /// Keeps a run until its test runs again.
     fn postpone(&mut self, round: &Round<'_>, seed: u64, disturbed: Disturbed) -> io::Result<()> {
         if disturbed.shows_fault {
-            round.has_fault.store(true, Ordering::Relaxed);
+            if !round.has_fault.swap(true, Ordering::Relaxed) {
+                round.overview.note(&format!("seed {seed} did not pass: the running tests end first"));
+            }
         } else {
             round
                 .overview

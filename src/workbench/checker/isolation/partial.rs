@@ -3,12 +3,14 @@
 //! Such a model forbids only some cycles of a class, and Elle reports none of them. So a history with such a cycle is unknown.
 //! The shapes of the cycles follow Adya (1999), and Cerone, Gotsman and Yang (2017).
 
+use std::collections::HashSet;
+
 use super::fractured;
 use super::versions::Versions;
 use crate::workbench::checker::graph::search::{self, Weight};
 use crate::workbench::checker::graph::{Edge, Graph, kind};
 use crate::workbench::checker::models::{Class, Model};
-use crate::workbench::checker::transactions::{Action, number};
+use crate::workbench::checker::transactions::{Action, MicroOp, number};
 
 /// Whether a history without a forbidden anomaly has a cycle that can violate the model.
 pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
@@ -21,17 +23,38 @@ pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
         Model::MonotonicView | Model::MonotonicSnapshotRead | Model::MonotonicAtomicView => {
             fractured::has_late_omission(versions)
         }
-        Model::CausalCerone => has_cycle(&with_misses_after_reads(versions), Class::GSingle),
-        Model::Prefix => has_cycle(&with_misses_after_reads(versions), Class::G2),
-        Model::CursorStability | Model::UpdateAtomic => {
-            has_cycle(&with_edges(versions, |edge| edge.label != kind::WR), Class::GSingle)
+        Model::CausalCerone => {
+            let is_of_read = |edge: &Edge| edge.label & (kind::WR | kind::RW | kind::HUB) != 0;
+            has_cycle(&with_edges(versions, is_of_read), Class::GSingle)
         }
+        Model::Prefix => has_cycle(&with_misses_after_reads(versions), Class::G2),
+        Model::UpdateAtomic => !missed_rivals(versions).is_empty(),
+        Model::CursorStability => missed_rivals(versions).into_iter().any(|(rival, later)| {
+            let [rival, later] = [rival, later].map(|vertex| &history.ops[history.ops_of(vertex)]);
+            let is_write = |op: &MicroOp| matches!(op.action, Action::Write(_));
+            let writes = |ops: &[MicroOp], key| ops.iter().any(|op| op.key == key && is_write(op));
+            let mut reads = later.iter().enumerate().filter(|(_, op)| !is_write(op));
+            reads.any(|(index, read)| writes(&later[index..], read.key) && writes(rival, read.key))
+        }),
         Model::ParallelSnapshotIsolation => has_cycle(&with_edges(versions, |_| true), Class::GSingle),
         Model::UpdateSerializable => {
             has_cycle(&with_edges(versions, |edge| !is_read_only(edge.from)), Class::G2)
         }
         _ => false,
     }
+}
+
+/// Returns each pair of transactions in which the second one overwrites the first one, misses a write of it, and reads none.
+fn missed_rivals(versions: &Versions<'_>) -> Vec<(u32, u32)> {
+    let (edges, _) = versions.dependencies();
+    let pairs =
+        |kinds: u8| edges.iter().filter(move |edge| edge.label & kinds != 0).map(|edge| (edge.from, edge.to));
+    let [misses, reads] = [kind::RW, kind::WR].map(|kinds| pairs(kinds).collect::<HashSet<_>>());
+    let is_transaction = |vertex: u32| vertex < number(versions.history.len());
+    pairs(kind::WW | kind::READ_WW)
+        .filter(|&(rival, later)| is_transaction(rival) && is_transaction(later) && rival != later)
+        .filter(|&(rival, later)| misses.contains(&(later, rival)) && !reads.contains(&(rival, later)))
+        .collect()
 }
 
 /// Returns the graph of some dependencies.
@@ -86,7 +109,19 @@ mod tests {
             (&long_fork[..], "prefix"),
             (&write_skew, "update-serializable"),
             (&missed_cause, "causal-cerone prefix parallel-snapshot-isolation"),
-            (&missed_rival, "cursor-stability update-atomic parallel-snapshot-isolation"),
+            (&missed_rival, "update-atomic parallel-snapshot-isolation"),
+            (
+                &["w 1 1, w 2 1", "w 2 2, w 3 1", "w 3 2, r 1", "r 1 1, r 2 1 2, r 3 1 2"],
+                "parallel-snapshot-isolation",
+            ),
+            (
+                &["w 1 1, w 2 1", "w 2 2, w 3 1", "r 3 1, r 1", "r 1 1, r 2 1 2, r 3 1"],
+                "prefix parallel-snapshot-isolation",
+            ),
+            (
+                &["w 1 1", "r 1, w 1 2", "r 1 1 2"],
+                "cursor-stability update-atomic parallel-snapshot-isolation",
+            ),
             (&early_miss, ""),
             (&late_miss, "monotonic-view monotonic-snapshot-read monotonic-atomic-view"),
         ] {

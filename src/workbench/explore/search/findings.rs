@@ -14,7 +14,8 @@ use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
 use crate::workbench::verdict::combined::{Combined, add_counts};
 use crate::workbench::verdict::decision::decide;
-use crate::workbench::verdict::gap::Gaps;
+use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::gap_kind::GapKind;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -44,6 +45,9 @@ pub(crate) struct Findings {
     /// The gaps of the search, and of any of its seeds.
     #[serde(flatten)]
     pub(crate) gaps: Gaps,
+    /// Only the summaries of earlier versions have this in place of a gap.
+    #[serde(default, skip_serializing)]
+    has_unchecked_refusals: bool,
     /// The number of seeds with fewer clients than nodes.
     #[serde(default)]
     pub(crate) without_clients: usize,
@@ -173,6 +177,10 @@ impl Findings {
         add_counts(&mut self.steps, shard.steps);
         add_counts(&mut self.unsent, shard.unsent);
         self.gaps.extend(shard.gaps);
+        if shard.has_unchecked_refusals {
+            self.gaps
+                .add(Gap::new(GapKind::Undecided, "the check of refusals reached its limit in some seeds"));
+        }
         self.combine(shard.combined);
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);

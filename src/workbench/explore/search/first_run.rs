@@ -7,7 +7,7 @@ use super::runner::{ProcessOutput, Run, Runner, Start};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
-use crate::workbench::environment::settings::{Settings, TxnOptions};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
@@ -123,7 +123,10 @@ pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
         time_limit,
         recovery,
         seed: PREPARATION_SEED,
-        transactions: TxnOptions { models: fixed.transactions.models.clone(), ..TxnOptions::default() },
+        topology: fixed.topology,
+        key_count: fixed.key_count,
+        max_txn_length: fixed.max_txn_length,
+        transactions: fixed.transactions.clone(),
         ..default
     }
 }

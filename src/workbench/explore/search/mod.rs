@@ -56,6 +56,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::verdict::combined::Combined;
+use crate::workbench::verdict::decision::decide;
 use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::properties;
@@ -100,6 +101,8 @@ pub(crate) trait Observer: Sync {
 /// A seed whose test has ended.
 pub(crate) struct EndedSeed<'a> {
     pub(crate) tried: &'a Tried,
+    /// The verdict with the gaps of the seed.
+    pub(crate) verdict: Verdict,
     /// The first difference between two runs of the seed.
     pub(crate) difference: Option<&'a str>,
     pub(crate) references: &'a References,
@@ -347,6 +350,7 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let ended = EndedSeed {
             tried: &tried,
+            verdict: decide([(tried.verdict, &run.results.gaps.iter().cloned().collect())]).verdict(),
             difference: difference.as_deref(),
             references: &references,
             is_new_failure,

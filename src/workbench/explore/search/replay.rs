@@ -114,9 +114,8 @@ impl Replay {
 
     /// Returns the gap of a pass for which most seeds were unknown, or the checker could not decide one.
     pub(crate) fn gap(&self) -> Option<Gap> {
-        (self.unknown > self.passed)
-            .then_some(Gap::from(GapKind::UnknownSeeds))
-            .or_else(|| self.undecided.map(Gap::of_undecided))
+        let lacks_verdicts = || (self.unknown > self.passed).then(|| GapKind::UnknownSeeds.into());
+        self.undecided.map(Gap::of_undecided).or_else(lacks_verdicts)
     }
 
     pub(crate) fn has_failed(&self) -> bool {

@@ -34,7 +34,7 @@ pub(crate) struct Leftovers {
 struct Files {
     /// The files that nodes may have changed.
     changed: BTreeMap<FileId, Changed>,
-    /// The files that nodes have opened for reading while these had old contents.
+    /// The files that nodes have read while these had old contents.
     read: BTreeSet<FileId>,
 }
 
@@ -66,7 +66,11 @@ impl Leftovers {
         }
     }
 
-    /// Records that a node is about to open a file for reading.
+    pub(crate) fn has_changed_files(&self) -> bool {
+        !self.files.borrow().changed.is_empty()
+    }
+
+    /// Records that a node is about to read a file, or to open it only for reading.
     pub(crate) fn note_read(&self, file: &Metadata) {
         let files = &mut *self.files.borrow_mut();
         if files.changed.get(&id(file)).map_or_else(|| self.is_old(file), |changed| changed.has_old_contents)

@@ -20,7 +20,7 @@ type Identity = (u64, u64, Option<SystemTime>);
 pub(crate) struct StrayFiles {
     /// The files that the node has written since the last power loss.
     written: HashSet<Identity>,
-    /// The files that it has written only before that.
+    /// The files that it has written before that, and has not emptied since.
     survivors: HashSet<Identity>,
     /// A survivor that it has read.
     pub(crate) recovered: Option<PathBuf>,
@@ -28,7 +28,9 @@ pub(crate) struct StrayFiles {
 
 impl StrayFiles {
     pub(crate) fn note_write(&mut self, file: &Metadata) {
-        self.survivors.remove(&identity(file));
+        if file.len() == 0 {
+            self.survivors.remove(&identity(file));
+        }
         if self.written.len() < FILES_MAX {
             self.written.insert(identity(file));
         }

@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use nix::libc::{self, AT_FDCWD};
+use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int};
@@ -19,6 +20,9 @@ pub(super) const OUTPUTS: [i32; 2] = [libc::STDOUT_FILENO, libc::STDERR_FILENO];
 
 /// The flags by which `open` can change a file.
 pub(super) const CHANGING_FLAGS: [i32; 3] = [libc::O_CREAT, libc::O_TRUNC, libc::O_TMPFILE];
+
+const READS: [libc::c_long; 5] =
+    [libc::SYS_read, libc::SYS_readv, libc::SYS_pread64, libc::SYS_preadv, libc::SYS_preadv2];
 
 /// What a call changes, by the indices of its arguments.
 #[derive(Clone, Copy)]
@@ -67,6 +71,9 @@ impl Node {
             (arch::SYS_RENAMEAT | libc::SYS_renameat2, [old_folder, old, new_folder, new, ..]) => {
                 &[(int(old_folder), old, MOVED), (int(new_folder), new, REPLACED)]
             }
+            // A log is often open for reading too, so only a read shows that such a file has state.
+            (libc::SYS_mmap, [_, _, _, _, fd, _]) => return self.note_read_of(tid, int(fd)),
+            (number, [fd, ..]) if READS.contains(&number) => return self.note_read_of(tid, int(fd)),
             _ => &[],
         };
         for &(folder, path, flags) in paths {
@@ -81,6 +88,15 @@ impl Node {
         }
     }
 
+    fn note_read_of(&self, tid: Pid, fd: i32) {
+        if fd > libc::STDERR_FILENO
+            && self.leftovers.has_changed_files()
+            && let Ok(file) = fs::metadata(paths::of_descriptor(tid, fd))
+        {
+            self.leftovers.note_read(&file);
+        }
+    }
+
     /// `flags` are those of `open`.
     fn note_access(&self, path: &Path, file: &Metadata, flags: i32) {
         if flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_WRONLY | libc::O_RDWR) != 0 {
@@ -88,7 +104,7 @@ impl Node {
         }
         if flags & libc::O_TRUNC != 0 {
             self.leftovers.discard_contents(file);
-        } else if flags & libc::O_WRONLY == 0 {
+        } else if flags & (libc::O_WRONLY | libc::O_RDWR) == 0 {
             self.leftovers.note_read(file);
         }
     }
@@ -112,9 +128,7 @@ impl Node {
             | libc::SYS_pwrite64
             | libc::SYS_pwritev
             | libc::SYS_pwritev2 => true,
-            libc::SYS_read | libc::SYS_readv | libc::SYS_pread64 | libc::SYS_preadv | libc::SYS_preadv2 => {
-                false
-            }
+            number if READS.contains(&number) => false,
             _ => return,
         };
         let can_matter =
