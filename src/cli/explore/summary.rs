@@ -1,8 +1,10 @@
 //! `--summary`: the result of one shard, as a file for `messenger merge`.
 
 use std::env;
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
@@ -11,6 +13,7 @@ use serde_json::value::RawValue;
 
 use crate::cli::input::{expecting, read_text};
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::interpreters::script_extensions;
 use crate::cli::job::options::JobArgs;
 use crate::cli::job::search::Search;
 use crate::cli::job::search_args::ExploreArgs;
@@ -86,15 +89,24 @@ impl<'a> SummaryFile<'a> {
     }
 }
 
-/// Returns the program of the nodes, and its arguments that are files, such as a script.
+/// Returns the program of the nodes, and its arguments that are code: the script of an interpreter, and other programs.
+///
+/// The nodes can change any other file, such as a database.
 fn program_files(job: &JobArgs, line: &CommandLine<'_>) -> Vec<PathBuf> {
     let program = line
         .programs()
         .of(job.load.workload.0.name())
         .or_else(|| job.bin.clone())
         .or_else(|| env::current_exe().ok());
-    let arguments = job.positional.iter().chain(&job.args).map(PathBuf::from);
-    program.into_iter().chain(arguments).filter(|path| path.is_file()).collect()
+    let is_interpreter =
+        |path: &PathBuf| path.file_name().and_then(OsStr::to_str).and_then(script_extensions).is_some();
+    let program = program.filter(|path| path.is_file());
+    let has_script = program.as_ref().is_none_or(is_interpreter);
+    let is_program =
+        |path: &PathBuf| path.metadata().is_ok_and(|file| file.permissions().mode() & 0o111 != 0);
+    let files = job.positional.iter().chain(&job.args).map(PathBuf::from).filter(|path| path.is_file());
+    let code = files.enumerate().filter(|(index, path)| (has_script && *index == 0) || is_program(path));
+    program.into_iter().chain(code.map(|(_, path)| path)).collect()
 }
 
 /// Returns a checksum of the contents of files, if there is a file and all can be read.

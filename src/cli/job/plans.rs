@@ -6,7 +6,6 @@ use std::{env, io};
 
 use serde::Deserialize;
 
-use super::project::REGRESSIONS_FOLDER;
 use crate::cli::input::{expecting, is_json, read_text};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::program;
@@ -16,6 +15,9 @@ use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::Plan;
+
+/// The folder in which `explore` saves failures, unless a key or a flag names another one.
+pub(super) const REGRESSIONS_FOLDER: &str = "regressions";
 
 /// The note after a failure has passed in real time.
 pub(in crate::cli) const BY_CHANCE: &str =

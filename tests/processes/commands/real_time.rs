@@ -25,8 +25,8 @@ for line in sys.stdin:
         if has('crashes-once') and start == 3: print('the third start', file=sys.stderr, flush=True), signal.raise_signal(signal.SIGSEGV)
         if has('names-port'): print('no metrics: Address already in use', file=sys.stderr, flush=True)
         if has('listens'): server = socket.create_server(('127.0.0.1', int(sys.argv[-1])))
-    elif has('first-are-silent') and start <= 18:
-        continue
+    elif has('first-lack-a-port') and start <= 18:
+        sys.exit('Address already in use')
     elif body['type'] != 'echo':
         reply.update(type='error', code=10)
     else:
@@ -134,9 +134,9 @@ fn a_wrong_result_is_invalid_only_if_the_test_also_fails_alone() {
     }
 }
 
-/// Fails a short test of task 4, while the first six tests still wait for responses.
+/// Fails a short test of task 4, while the first six tests show no fault.
 fn fail_a_short_test(root: &Path, flags: &str) -> String {
-    run_in(root, &format!("test --task 4 --jobs 10 {flags} --bin ./node.py -- first-are-silent"), 1)
+    run_in(root, &format!("test --task 4 --jobs 10 {flags} --bin ./node.py -- first-lack-a-port"), 1)
 }
 
 #[test]

@@ -75,8 +75,11 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
     let (status, stdout, stderr) = call("asserting", "explore -w echo --jobs 1 --shrink 600", &store);
     assert_eq!(status, Some(1), "{stdout}{stderr}");
     assert!(stdout.contains(broken) && stdout.contains(", 5 operations, 0 faults"), "{stdout}");
-    let (status, stdout, stderr) =
-        call("asserting", "explore -w echo --jobs 1 --seeds 3 --rate 1 --time-limit 5 --json", &store);
+    let (status, stdout, stderr) = call(
+        "asserting",
+        "explore -w echo --jobs 1 --seeds 3 --rate 1 --time-limit 5 --nemesis none --json",
+        &store,
+    );
     assert_eq!(status, Some(0), "{stdout}{stderr}");
     assert!(
         stdout.contains(r#""sometimes":{"there are two echoes":true,"there is an echo of an echo":false}"#),

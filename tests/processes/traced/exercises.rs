@@ -166,7 +166,7 @@ fn a_short_test_with_a_refused_final_read_is_not_repeated() {
     let root = &numbered_folder();
     let Some(()) = python(&root.join("node.py"), NODE) else { return };
     write_short_suite(root, "-w broadcast --node-count 1 --rate 20 --time-limit 3", "0.5");
-    let output = run_in(root, "grade suite.toml --sim --seed 2 --bin ./node.py", 1);
+    let output = run_in(root, "grade suite.toml --sim --seed 2 --bin ./node.py", 2);
     assert!(output.contains("n0 responded to its final read with error 11"), "{output}");
     assert_eq!(results(&root.join("store/latest"))["time_limit_ms"], json!(500.0));
 }

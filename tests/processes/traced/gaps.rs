@@ -204,25 +204,34 @@ fn a_wrong_refusal_is_one_gap_of_a_test_a_search_or_a_grade() {
     let Some(()) = python(&root.join("node.py"), REFUSING_NODE) else { return };
     let flags = "-w lin-kv --node-count 1 --concurrency 2 --rate 100 --time-limit 2";
     let test = format!("test {flags} --seed 1 {BIN}");
-    assert_gap(root, &test, "wrong refusal: c");
-    assert!(stdout(root, &test, "", 0).contains("Everything looks good"));
+    let printed = stdout(root, &test, "--junit j.xml", 2);
+    assert!(
+        printed.contains("lin-kv: UNKNOWN") && printed.contains("not verified: wrong refusal: c"),
+        "{printed}"
+    );
+    assert!(printed.ends_with("no anomalies found. ಠ~ಠ\n"), "{printed}");
+    let read = |name: &str| fs::read_to_string(root.join(name)).unwrap();
+    assert!(read("j.xml").contains(r#"<error message="unknown: not verified: wrong refusal: c"#));
+    assert!(read("store/latest/results.edn").contains(":valid? :unknown"));
+    let results: Value = serde_json::from_str(&read("store/latest/results.json")).unwrap();
+    assert_eq!((&results["verdict"], &results["passed"]), (&json!("unknown"), &json!(false)));
     for file in ["history.jsonl", "history.edn"] {
-        let checked = stdout(root, &format!("check -w lin-kv store/latest/{file}"), "", 0);
+        let checked = stdout(root, &format!("check -w lin-kv store/latest/{file}"), "", 2);
         assert!(checked.contains("not verified: wrong refusal: "), "{checked}");
     }
 
     let search = format!("explore {flags} --nemesis none --seeds 2 {BIN}");
     for part in [1, 2] {
-        let printed = stdout(root, &search, &format!("--strict --shard {part}/2 --summary {part}.json"), 2);
+        let printed = stdout(root, &search, &format!("--shard {part}/2 --summary {part}.json"), 2);
         assert_eq!(printed.matches("not verified: wrong refusal: in seed ").count(), 1, "{printed}");
-        let (_, page) = printed.trim_end().rsplit_once("; report: ").unwrap();
+        let page = printed.rsplit_once("; report: ").unwrap().1.lines().next().unwrap();
         assert!(fs::read_to_string(root.join(page)).unwrap().contains("not verified: wrong refusal: c"));
     }
-    assert_eq!(stdout(root, "merge 1.json 2.json", "--strict", 2).matches("wrong refusal").count(), 1);
+    assert_eq!(stdout(root, "merge 1.json 2.json", "", 2).matches("wrong refusal: ").count(), 1);
 
     write_suite(root, &format!("seeds = 2\ntest = '{flags}'"));
-    let graded = stdout(root, &format!("grade suite.toml {BIN}"), "--strict", 2);
-    assert!(graded.contains("1 of 1 passed") && graded.contains("wrong refusal: in seed "), "{graded}");
+    let graded = stdout(root, &format!("grade suite.toml {BIN}"), "", 2);
+    assert!(graded.contains("0 of 1 passed") && graded.contains("wrong refusal: c"), "{graded}");
 
     python(&root.join("node.py"), &REFUSING_NODE.replace(" or body['to'] % 3 == 1", ""));
     stdout(root, &test, "--strict", 0);

@@ -46,14 +46,14 @@ fn a_note_names_the_files_of_an_earlier_test() {
     assert!(second.contains(&note), "{second}");
 }
 
-/// Runs `start.py`. If that sets `is_wrong`, each echo is wrong.
+/// Runs `start.py` at `init`. If that sets `is_wrong`, each echo is wrong.
 const STARTING_NODE: &str = r#"
 import json, os, sys
 is_wrong = False
-exec(open("start.py").read())
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
+    if body["type"] == "init": exec(open("start.py").read())
     response = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     if "echo" in body: response["echo"] = "other" if is_wrong else body["echo"]
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": response}), flush=True)
@@ -71,7 +71,6 @@ fn prepare(start: &str) -> Option<std::path::PathBuf> {
 fn a_failure_is_unknown_only_if_a_node_has_read_an_old_file_that_it_changes() {
     for (start, status) in [
         ("file = open('state', 'a+'); file.seek(0); file.read()", 2),
-        ("open('state', 'r+').read()", 2),
         ("open('state', 'a+').write('a')", 1),
         ("open('state').read(); open('state', 'w')", 2),
         ("open('state', 'a').write('a'); open('state').read()", 2),

@@ -26,6 +26,7 @@ pub(in crate::cli) use self::programs::Programs;
 pub(super) use self::sim::fallback_note;
 use self::sim::{TimeKey, is_auto, is_sim};
 use super::flags::{Flags, one_line};
+use crate::cli::job::plans::REGRESSIONS_FOLDER;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
@@ -34,9 +35,6 @@ use crate::workbench::text::flag::{
     BIN, JSON, NO_SIM, NODE_ARGS, POSITIONAL, REGRESSIONS, STORE, STRICT, TASK, VERBOSE, WORKLOAD,
 };
 use crate::workbench::{program, workload};
-
-/// The folder in which `explore` saves failures, unless a key or a flag names another one.
-pub(super) const REGRESSIONS_FOLDER: &str = "regressions";
 
 /// What a command needs from the file apart from flags.
 #[derive(Default)]

@@ -2,8 +2,8 @@
 //!
 //! Such a file is older than the test, and a node may create or replace it. A file that nodes only read is an input.
 //!
-//! The note names a file that has data from before the test, if a node renames or replaces it, or opens it for
-//! writing. `__pycache__` and the results of a build at the start get no note, and neither does a test in real time.
+//! The note names a file that has data from before the test, if a node renames or replaces it, or opens it with `O_CREAT` or
+//! `O_TRUNC`. `__pycache__` and the results of a build at the start get no note, and neither does a test in real time.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,11 +66,7 @@ impl Leftovers {
         }
     }
 
-    pub(crate) fn has_changed_files(&self) -> bool {
-        !self.files.borrow().changed.is_empty()
-    }
-
-    /// Records that a node is about to read a file, or to open it only for reading.
+    /// Records that a node is about to read a file.
     pub(crate) fn note_read(&self, file: &Metadata) {
         let files = &mut *self.files.borrow_mut();
         if files.changed.get(&id(file)).map_or_else(|| self.is_old(file), |changed| changed.has_old_contents)

@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use nix::libc::{self, AT_FDCWD};
-use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int};
@@ -59,8 +58,8 @@ fn full_name(path: &Path) -> Option<PathBuf> {
 impl Node {
     /// Examines the files that a call is about to open or rename. After a change, their age is lost.
     pub(super) fn note_leftovers(&mut self, index: usize, call: &Call) {
-        const REPLACED: i32 = libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC;
-        const MOVED: i32 = libc::O_WRONLY | libc::O_CREAT;
+        const REPLACED: i32 = libc::O_CREAT | libc::O_TRUNC;
+        const MOVED: i32 = libc::O_CREAT;
 
         let tid = self.threads[index].tid;
         let paths: &[_] = match (call.number(), call.args()) {
@@ -71,9 +70,9 @@ impl Node {
             (arch::SYS_RENAMEAT | libc::SYS_renameat2, [old_folder, old, new_folder, new, ..]) => {
                 &[(int(old_folder), old, MOVED), (int(new_folder), new, REPLACED)]
             }
-            // A log is often open for reading too, so only a read shows that such a file has state.
-            (libc::SYS_mmap, [_, _, _, _, fd, _]) => return self.note_read_of(tid, int(fd)),
-            (number, [fd, ..]) if READS.contains(&number) => return self.note_read_of(tid, int(fd)),
+            (libc::SYS_pread64 | libc::SYS_preadv | libc::SYS_preadv2, _) => {
+                return self.note_read(index, call);
+            }
             _ => &[],
         };
         for &(folder, path, flags) in paths {
@@ -88,24 +87,20 @@ impl Node {
         }
     }
 
-    fn note_read_of(&self, tid: Pid, fd: i32) {
-        if fd > libc::STDERR_FILENO
-            && self.leftovers.has_changed_files()
-            && let Ok(file) = fs::metadata(paths::of_descriptor(tid, fd))
-        {
+    /// Notes the read of a file. An `open` shows nothing, because a log is often open for reading too.
+    pub(super) fn note_read(&self, index: usize, call: &Call) {
+        if let Ok(file) = fs::metadata(paths::of_descriptor(self.threads[index].tid, int(call.args()[0]))) {
             self.leftovers.note_read(&file);
         }
     }
 
     /// `flags` are those of `open`.
     fn note_access(&self, path: &Path, file: &Metadata, flags: i32) {
-        if flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_WRONLY | libc::O_RDWR) != 0 {
+        if flags & (libc::O_CREAT | libc::O_TRUNC) != 0 {
             self.note_if_left(path, file);
         }
         if flags & libc::O_TRUNC != 0 {
             self.leftovers.discard_contents(file);
-        } else if flags & (libc::O_WRONLY | libc::O_RDWR) == 0 {
-            self.leftovers.note_read(file);
         }
     }
 

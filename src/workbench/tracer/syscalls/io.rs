@@ -44,7 +44,11 @@ impl Node {
                 Action::Make
             }
             File::Stream { .. } | File::Terminal => Action::block(call),
-            File::Status | File::Regular | File::Other => Action::Make,
+            File::Regular => {
+                self.note_read(index, call);
+                Action::Make
+            }
+            File::Status | File::Other => Action::Make,
         }
     }
 

@@ -162,7 +162,10 @@ fn lists_that_prove_nothing_pass() {
     assert_eq!(judge(StoresCommits, [vec![commit(4)], lists("{}", REQUESTS_MIN - 1)].concat()), "");
     assert_eq!(judge(StoresCommits, [vec![commit(0)], many.clone()].concat()), "");
     assert_eq!(judge(StoresCommits, [many.clone(), vec![commit(4)]].concat()), "");
-    assert_eq!(judge(StoresCommits, [vec![Invocation { node: 1, ..commit(4) }], many].concat()), "");
+    assert_eq!(
+        judge(StoresCommits, [vec![Invocation { node: 1, process: 1, ..commit(4) }], many].concat()),
+        ""
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{assert_same_plan, name, read_json, samples, stdout_in};
-use crate::support::{Need, interpreter, lacks, numbered_folder, repository};
+use crate::support::{Need, interpreter, lacks, messenger_path, numbered_folder, repository};
 
 /// Runs a plan with its own seed, and checks that its report has the same plan. Returns the finding.
 fn repeat(plan: &Path, nodes: &[&str], status: i32) -> Option<String> {
@@ -24,8 +24,12 @@ fn plans_of_earlier_versions_run_again() {
 
 #[test]
 fn each_field_of_a_plan_is_kept() {
+    // Some are saved failures, which need a program.
+    if lacks(Need::VirtualTime) {
+        return;
+    }
     for plan in samples("plans") {
-        repeat(&plan, &[], 0);
+        repeat(&plan, &["--bin", messenger_path(), "--", "node", "txn-rw-register"], 0);
     }
 }
 
