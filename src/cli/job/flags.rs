@@ -8,7 +8,7 @@ use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::print::shell::quoted;
 use crate::workbench::program;
-use crate::workbench::text::flag::{Flag, NODE_ARGS, POSITIONAL, WORKLOAD};
+use crate::workbench::text::flag::{Flag, NODE_ARGS, PASSWORD, POSITIONAL, USERNAME, WORKLOAD};
 
 /// Flags that clap has accepted, in the order in which they were given. Each has one spelling.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,8 +61,28 @@ pub(super) fn values_of(option: Flag, typed: &[OsString]) -> Vec<OsString> {
     words.iter().enumerate().filter_map(value).collect()
 }
 
+/// Replaces each value of `--password`, because messages quote the typed words.
+pub(super) fn hide_password(mut typed: Vec<OsString>) -> Vec<OsString> {
+    const HIDDEN: &str = "PASSWORD";
+
+    let joined = format!("{PASSWORD}=");
+    let mut is_value = false;
+    for word in &mut typed {
+        let is_flag = *word == PASSWORD.name;
+        if is_value {
+            *word = HIDDEN.into();
+        } else if word.as_encoded_bytes().starts_with(joined.as_bytes()) {
+            *word = format!("{joined}{HIDDEN}").into();
+        }
+        is_value = is_flag;
+    }
+    typed
+}
+
 impl Flags {
     /// Returns the flags that are on a command line. A flag that a later one has replaced is left out.
+    ///
+    /// So is `--username` with its aliases, which have no effect: reports record the flags, and must not have a password.
     pub(super) fn of(command: &Command, matches: &ArgMatches) -> Self {
         let mut flags = Vec::new();
         for arg in command.get_arguments() {
@@ -86,7 +106,7 @@ impl Flags {
             }
         }
         flags.sort_by_key(|(index, _)| *index);
-        flags.into_iter().map(|(_, flag)| flag).collect()
+        flags.into_iter().map(|(_, flag)| flag).filter(|flag| !flag.is(USERNAME)).collect()
     }
 
     pub(in crate::cli) fn iter(&self) -> impl Iterator<Item = &GivenFlag> {

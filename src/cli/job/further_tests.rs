@@ -60,8 +60,15 @@ pub(super) fn with_all_seeds(flags: Flags, count: u64, program: &Program<'_>) ->
 
 /// Returns the command that runs a plan with the nodes of a search.
 pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &CommandLine<'_>) -> String {
-    let test = Flags::default().with(PLAN, plan).with_switch(SIM, program.is_virtual);
-    line.command("test", &test.chain(&flags_of_nodes(program, line)))
+    line.command("test", &flags_for(plan, program, line))
+}
+
+/// Returns the flags of `messenger test` that run a plan with the nodes of this command.
+pub(in crate::cli) fn flags_for(plan: &Path, program: &Program<'_>, line: &CommandLine<'_>) -> Flags {
+    Flags::default()
+        .with(PLAN, plan)
+        .with_switch(SIM, program.is_virtual)
+        .chain(&flags_of_nodes(program, line))
 }
 
 /// Returns the flags of `messenger test` for the same nodes, workload program and store as this command has.

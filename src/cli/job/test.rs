@@ -258,6 +258,16 @@ impl<'a> Job<'a> {
             && workload::by_name(self.plan.workload.name()).is_some()
     }
 
+    /// Whether a pass of this seed gets a short report: in a task or a grade, in virtual time.
+    ///
+    /// A test that the user has singled out gets a full one: by its plan, its seed or `--last`.
+    pub(in crate::cli) fn shortens_pass(&self, seed: u64) -> bool {
+        let is_single = matches!(self.source, TestSource::Plan { .. })
+            || matches!(self.seeds, TestSeeds::Fixed { count: 1, has_given_first: true })
+            || self.repeated_seed == Some(seed);
+        self.program.is_virtual && (self.is_graded || (self.task.is_some() && !is_single))
+    }
+
     /// Whether a search has chosen the settings, so that notes on them are of no use.
     pub(in crate::cli) fn has_drawn_settings(&self) -> bool {
         self.plan.origin.is_from_search() || self.earlier().is_some_and(RecordedTest::is_reduced)

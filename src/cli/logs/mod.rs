@@ -5,10 +5,10 @@ mod folding;
 mod print;
 mod states;
 
-use std::io::{self, BufWriter};
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use anstream::StripStream;
+use anstream::{AutoStream, StripStream};
 use clap::Args;
 
 use self::filter::Filter;
@@ -101,7 +101,7 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         _ if args.moment => {
             let is_filtered = log.records.iter().any(|record| !args.filter.matches(record, &log));
             if !args.json && !is_filtered && !calls.is_empty() {
-                print::calls(&calls, io::stdout().lock())?;
+                print::calls(&calls, stdout())?;
                 if log.moment.is_none() {
                     return Ok(());
                 }
@@ -116,7 +116,7 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     }
 
     if args.json {
-        return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
+        return print::json(&records, &log, stdout());
     }
     let folded =
         (!args.full && !args.moment && !args.filter.selects_content()).then(|| folding::fold(&records));
@@ -126,11 +126,17 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         _ => records.len(),
     };
 
-    print::text(&records[..shown], &log, bodies, BufWriter::new(anstream::stdout().lock()))?;
+    // The stream that removes colours splits each line, so the buffer comes after it.
+    let out = AutoStream::new(Box::new(stdout()) as Box<dyn Write>, AutoStream::choice(&io::stdout()));
+    print::text(&records[..shown], &log, bodies, out)?;
     if shown < records.len() {
         print_note(&format_args!("--full also lists {}", counted(records.len() - shown, "later event")));
     }
     Ok(())
+}
+
+fn stdout() -> impl Write {
+    BufWriter::with_capacity(64 << 10, io::stdout().lock())
 }
 
 /// Returns the report of the last failure, or that of its repetition with an edited node.
@@ -190,15 +196,25 @@ fn print_states(args: &LogsArgs, log: &Log, time: Duration, bodies: Bodies) -> i
         return Err(invalid("--at: no node is selected; only nodes, such as n1, have a state"));
     }
 
-    let out = BufWriter::new(io::stdout().lock());
+    let out = stdout();
     if args.json { states::print_json(&nodes, out) } else { states::print_text(&nodes, bodies, out) }
 }
 
 /// Returns the folder of a report. `path` is this folder, a file in it, or a folder with a link `latest`.
 fn report_folder(path: &Path) -> io::Result<PathBuf> {
     let folder = if path.is_file() { path.parent().unwrap_or(path) } else { path };
-    let mut candidates = [folder.to_owned(), folder.join("latest")].into_iter();
-    candidates.find(|folder| folder.join(files::JOURNAL).is_file()).ok_or_else(|| {
+    let candidates = [folder.to_owned(), folder.join("latest")];
+    candidates.iter().find(|folder| folder.join(files::JOURNAL).is_file()).cloned().ok_or_else(|| {
+        let is_short = |folder: &&PathBuf| {
+            folder.join("plan.json").is_file() && Outcome::read(folder).is_ok_and(|test| test.is_passed())
+        };
+        if let Some(report) = candidates.iter().find(is_short) {
+            let report = report.display();
+            return invalid(format!(
+                "{report} has no events, because its test passed in a task or a grade: to get them, run its plan \
+                 with `test --plan`; {report}/index.html shows the whole command"
+            ));
+        }
         let found = if path.exists() { format!("no {}", files::JOURNAL) } else { "nothing".to_owned() };
         let path = path.display();
         invalid(format!(

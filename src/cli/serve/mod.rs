@@ -64,7 +64,10 @@ pub(super) fn run(args: &ServeArgs) -> io::Result<()> {
 fn get(store: &Path, url: &str) -> io::Result<Response> {
     let path = url.split(['?', '#']).next().unwrap_or_default();
     let Some(found) = find(store, path) else {
-        return Ok(Response::error("404 Not Found", "no such file in the store"));
+        return Ok(Response::error(
+            "404 Not Found",
+            "no such file in the store: `messenger clean` or store-limit may have removed it",
+        ));
     };
     if found.is_file() {
         return Response::file(File::open(&found)?, content_type(&found));

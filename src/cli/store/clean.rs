@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
+use super::contents::{DATA, disk_usage, entries, is_folder, is_untouched, link_targets};
 use super::failure::{Failure, has_begun_since};
 use super::folder::{SUBMISSIONS, Store, StoreArgs, after_time, write_list};
+use super::grades::Grades;
 use super::leftovers;
 use super::size::{self, megabytes};
 use crate::cli::print::terminal::{print_error, print_styled};
@@ -33,7 +34,7 @@ pub(crate) struct CleanArgs {
 }
 
 const KEPT: &str = "These always stay: the newest failure, running tests, targets of links such as `latest`, \
-reports to which you added a file, and everything that messenger did not write.";
+the failures in grades.html, reports in which you added or edited a file, and everything that messenger did not write.";
 
 /// Ends a command: removes the reports of earlier ones above `limit`, except `used`, and updates the list of tests.
 ///
@@ -112,6 +113,7 @@ impl Selection {
 
         let mut needed = link_targets(root);
         needed.extend(used.and_then(|used| used.canonicalize().ok()));
+        needed.extend(Grades::of(root).iter().flat_map(Grades::failures));
         for store in &stores {
             let paths =
                 Failure::newest(store, |_| Ok(()))?.into_iter().flat_map(|failure| failure.needed(store));
@@ -126,7 +128,7 @@ impl Selection {
                 && has_own_name(folder)
                 && is_in_own_folder(folder)
                 && folder.canonicalize().is_ok_and(|folder| !needed.contains(&*folder))
-                && has_only_own_files(folder)
+                && is_untouched(folder)
         };
         let mut bytes = total_size(&reports);
         for report in reports {
@@ -140,7 +142,7 @@ impl Selection {
         Ok(selection)
     }
 
-    /// Removes the old reports and updates the lists of the submissions. After an error, removes the others and returns it.
+    /// Removes the old reports and updates the pages that link them. After an error, removes the others and returns it.
     fn remove(&self, root: &Store) -> io::Result<()> {
         let mut result = Ok(());
         for Report { folder, .. } in &self.old {
@@ -150,7 +152,7 @@ impl Selection {
         for store in self.old.iter().map(|report| &report.store).collect::<BTreeSet<_>>() {
             if *store == root.path { root.note_change() } else { write_list(store) }
         }
-        result
+        result.and(Grades::of(&root.path).map_or(Ok(()), |grades| grades.mark_removed_reports()))
     }
 }
 

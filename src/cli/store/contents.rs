@@ -3,9 +3,11 @@
 use std::fs::{self, DirEntry};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use super::FIRST_RUN;
 use crate::workbench::events::record;
+use crate::workbench::report::checksums;
 use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::text::svg;
 
@@ -13,7 +15,8 @@ use crate::workbench::text::svg;
 pub(super) const DATA: &str = "data";
 
 /// The files of a report, apart from its pictures.
-const OWN_FILES: [&str; 9] = [
+const OWN_FILES: [&str; 10] = [
+    checksums::FILE,
     "index.html",
     RESULTS,
     "history.jsonl",
@@ -24,6 +27,9 @@ const OWN_FILES: [&str; 9] = [
     "jepsen.log",
     record::FILE,
 ];
+
+/// Maximum time by which a file can be newer than its page without an edit. A copy writes the files in any order.
+const COPY_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Bytes of a unit of `st_blocks`.
 const SECTOR: u64 = 512;
@@ -41,8 +47,25 @@ fn file_name(entry: &DirEntry) -> Option<String> {
     entry.file_name().into_string().ok().filter(|_| entry.file_type().is_ok_and(|kind| kind.is_file()))
 }
 
-/// Whether Messenger wrote everything in a report, except the nodes' data.
-pub(super) fn has_only_own_files(report: &Path) -> bool {
+/// Whether a report has only what its test has written.
+///
+/// A report of an earlier version or on a full disk has no checksums. Its page was written last, so its names and times decide.
+pub(super) fn is_untouched(report: &Path) -> bool {
+    checksums::is_unchanged(report).unwrap_or_else(|| {
+        let end = report.join("index.html").metadata().and_then(|page| page.modified());
+        end.is_ok_and(|end| !has_change_after(report, end + COPY_TIME_MAX)) && has_only_own_files(report)
+    })
+}
+
+fn has_change_after(folder: &Path, time: SystemTime) -> bool {
+    entries(folder).any(|entry| {
+        entry.metadata().and_then(|metadata| metadata.modified()).is_ok_and(|modified| modified > time)
+            || (is_folder(&entry) && has_change_after(&entry.path(), time))
+    })
+}
+
+/// Whether Messenger gives these names to the files of a report. The nodes' data can have any names.
+fn has_only_own_files(report: &Path) -> bool {
     let Ok(page) = fs::read(report.join("index.html")) else { return false };
     let page = String::from_utf8_lossy(&page);
     entries(report).all(|entry| match file_name(&entry) {

@@ -9,7 +9,8 @@ use crate::workbench::report::temporary::is_marked;
 use crate::workbench::text::format::with_path;
 
 /// The texts before and after the number in the name of a temporary file. Earlier versions write the last one.
-const FILES: [(&str, &str); 3] = [("index.html.", ".part"), ("failed-task.", ".part"), (".index-", ".html")];
+const FILES: [(&str, &str); 4] =
+    [("index.html.", ".part"), ("grades.html.", ".part"), ("failed-task.", ".part"), (".index-", ".html")];
 
 /// Removes the leftovers, unless this is a dry run. Returns their paths.
 pub(super) fn remove(store: &Path, is_dry_run: bool) -> io::Result<Vec<PathBuf>> {

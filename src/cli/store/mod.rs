@@ -7,6 +7,7 @@ pub(super) mod clean;
 mod contents;
 pub(super) mod failure;
 mod folder;
+mod grades;
 mod leftovers;
 pub(super) mod size;
 

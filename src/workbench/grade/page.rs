@@ -139,3 +139,25 @@ fn report_link(graded: &Graded<'_>, store: &Path) -> Option<String> {
     let path = graded.report.as_ref()?.strip_prefix(store).ok()?;
     Some(url_path(path))
 }
+
+/// Returns the links in the cells of a page whose tasks did not pass.
+#[cfg(feature = "cli")]
+pub(crate) fn failure_links(page: &str) -> impl Iterator<Item = &str> {
+    page.split(r#"<td class=""#).skip(1).filter_map(|cell| {
+        let (word, rest) = cell.split_once('"')?;
+        let (link, _) = rest.strip_prefix(r#"><a href=""#)?.split_once('"')?;
+        (word != "pass").then_some(link)
+    })
+}
+
+/// Returns a page in which each link to a report that `is_removed` is a note.
+#[cfg(feature = "cli")]
+pub(crate) fn without_removed(page: &str, is_removed: impl Fn(&str) -> bool) -> String {
+    let note = html! { span.note title="by messenger clean or store-limit" { "(report removed)" } }.0;
+    let replace = |part: &str| {
+        let (before, element) = part.strip_suffix("</a>")?.rsplit_once(r#" href=""#)?;
+        let (link, rest) = element.split_once('"')?;
+        (link.ends_with("/index.html") && is_removed(link)).then(|| format!("{before}{rest}</a> {note}"))
+    };
+    page.split_inclusive("</a>").map(|part| replace(part).unwrap_or_else(|| part.to_owned())).collect()
+}

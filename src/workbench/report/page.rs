@@ -35,8 +35,6 @@ pub(super) fn page(
     logs: &[String],
     place: Place,
 ) -> String {
-    let workload = report.world.workload().name();
-    let (class, verdict) = verdict_label(outcome);
     let (leading, others) =
         pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
 
@@ -54,20 +52,50 @@ pub(super) fn page(
             ("Files", files(report.world, logs)),
         ]);
     }
+    document(outcome, place, timeline::STYLE, &header(report, outcome, leading.first()), sections)
+}
+
+/// Returns the page of a report without recordings. `command` writes the full report.
+pub(super) fn short_page(report: &Report<'_>, outcome: &Outcome, logs: &[String], command: &str) -> String {
+    let full = html! {
+        h2 { "Full report" }
+        p { "This report has no timeline and no history. To get them, run its plan:" }
+        pre { (printable(command)) }
+    };
+    let files = [("results.json", "these results as JSON"), ("plan.json", "the plan that repeats this test")];
+    let sections = vec![
+        ("Full report", full),
+        ("Operations", operations(&report.results.stats)),
+        ("Findings", findings(report)),
+        ("Settings", settings(report)),
+        ("Files", file_list(&files, logs)),
+    ];
+    document(outcome, Place::Store, "", &header(report, outcome, None), sections)
+}
+
+fn document(
+    outcome: &Outcome,
+    place: Place,
+    style: &'static str,
+    header: &Markup,
+    mut sections: Vec<(&str, Markup)>,
+) -> String {
+    let workload = &outcome.workload.name;
+    let (class, verdict) = verdict_label(outcome);
     sections.retain(|(_, content)| !content.0.is_empty());
     let id = |name: &str| format!("section-{}", name.to_lowercase().replace(' ', "-"));
 
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            (head(&format!("{workload}: {verdict}"), timeline::STYLE))
+            (head(&format!("{workload}: {verdict}"), style))
             body {
                 main class=(class) {
                     nav {
                         @if place == Place::Store { (list_link(workload)) }
                         @for (name, _) in &sections { a href={ "#" (id(name)) } { (name) } }
                     }
-                    (header(report, outcome, leading.first()))
+                    (header)
                     @for (name, content) in &sections { div id=(id(name)) { (content) } }
                     (version_note())
                 }
@@ -242,7 +270,13 @@ fn files(world: &World, logs: &[String]) -> Markup {
         ("journal.jsonl", &journal_contents),
         ("events.jsonl", "the list of events, which messenger logs prints"),
     ];
+    html! {
+        (file_list(&files, logs))
+        p.note { "Times count from the start of the nodes." }
+    }
+}
 
+fn file_list(files: &[(&str, &str)], logs: &[String]) -> Markup {
     html! {
         h2 { "Files" }
         ul {
@@ -258,7 +292,6 @@ fn files(world: &World, logs: &[String]) -> Markup {
                 }
             }
         }
-        p.note { "Times count from the start of the nodes." }
     }
 }
 

@@ -1,10 +1,10 @@
 //! `messenger clean` and `--store-limit`.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::support::{Node, folder, messenger, run_in};
 
@@ -27,8 +27,8 @@ fn only_old_reports_without_foreign_files_are_removed() {
     let store = root.join("store");
     let older_failure = report(&root, INVALID, 1);
     let failure = report(&root, INVALID, 1);
-    let [plain, with_data, with_note, with_picture, with_log, linked, linked_file, renamed, moved] =
-        [(); 9].map(|()| report(&root, VALID, 0));
+    let [plain, with_data, with_plan, with_note, with_picture, with_log, linked, linked_file, renamed, moved] =
+        [(); 10].map(|()| report(&root, VALID, 0));
     let latest = report(&root, "test -w broadcast --sim --time-limit 1 --seed 1", 0);
     let latest_echo = report(&root, VALID, 0);
 
@@ -50,6 +50,8 @@ fn only_old_reports_without_foreign_files_are_removed() {
         fs::write(file, "a text of the user").unwrap();
     }
     symlink(&outside, with_data.join("data/n1/link")).unwrap();
+    let plan = fs::read_to_string(with_plan.join("plan.json")).unwrap();
+    fs::write(with_plan.join("plan.json"), plan.replacen("echo", "ECHO", 1)).unwrap();
     symlink(&linked, store.join("good")).unwrap();
     symlink(linked_file.join("plan.json"), store.join("echo/plan")).unwrap();
     let keep = renamed.with_file_name(format!("{}-keep", name(&renamed)));
@@ -59,13 +61,13 @@ fn only_old_reports_without_foreign_files_are_removed() {
     fs::create_dir(store.join("kept")).unwrap();
     fs::rename(&moved, &kept).unwrap();
 
-    let old = [&older_failure, &plain, &with_data];
+    let old = [&older_failure, &plain];
     let listed = run_in(&root, "clean --dry-run", 0);
-    assert!(listed.contains("would remove 3 reports"), "{listed}");
+    assert!(listed.contains("would remove 2 reports"), "{listed}");
     assert!(old.iter().all(|report| report.exists() && listed.contains(name(report))), "{listed}");
 
     let output = run_in(&root, "clean", 0);
-    assert!(output.starts_with("removed 3 reports, freed 0."), "{output}");
+    assert!(output.starts_with("removed 2 reports, freed 0."), "{output}");
     let index = fs::read_to_string(store.join("index.html")).unwrap();
     assert!(old.iter().all(|report| !report.exists() && !index.contains(name(report))));
     for report in
@@ -73,7 +75,56 @@ fn only_old_reports_without_foreign_files_are_removed() {
     {
         assert!(report.join("history.jsonl").exists() && index.contains(name(&report)), "{report:?}");
     }
-    assert!(files.iter().all(|file| file.exists()));
+    assert!(files.iter().chain([&with_data, &with_plan]).all(|file| file.exists()));
+}
+
+#[test]
+fn checksums_survive_a_copy_and_times_decide_without_them() {
+    let root = folder("times");
+    let [copied, old, old_with_plan, old_with_data, _] = [(); 5].map(|()| report(&root, VALID, 0));
+    fs::create_dir(old_with_data.join("data")).unwrap();
+    for report in [&old, &old_with_plan, &old_with_data] {
+        fs::remove_file(report.join("checksums.txt")).unwrap();
+    }
+    for file in [copied.join("plan.json"), old_with_plan.join("plan.json"), old_with_data.join("data/notes")]
+    {
+        let file = fs::File::options().append(true).create(true).open(file).unwrap();
+        file.set_modified(SystemTime::now() + Duration::from_secs(60)).unwrap();
+    }
+
+    run_in(&root, "clean", 0);
+    let are_kept = [copied, old, old_with_plan, old_with_data].map(|report| report.exists());
+    assert_eq!(are_kept, [false, false, true, true]);
+}
+
+#[test]
+fn the_failures_of_a_grade_stay_and_its_removed_passes_are_marked() {
+    let root = folder("grades");
+    fs::create_dir_all(root.join("class/a b")).unwrap();
+    let node = root.join("class/a b/node");
+    fs::write(&node, format!("#!/bin/sh\nexec '{}' node echo\n", messenger(&[]).get_program().display()))
+        .unwrap();
+    fs::set_permissions(node, fs::Permissions::from_mode(0o755)).unwrap();
+    let task = |name, limit| {
+        format!(
+            "[[task]]\nname = '{name}'\nabout = ''\ntest = '-w echo --node-count 1 --time-limit 1'\n{limit}\n"
+        )
+    };
+    let limit = "[[task.limit]]\nwhat = 'nodes'\nvalue = '/nodes'\nmin = 2";
+    let tasks = [task("a", ""), task("b", limit), task("c", limit), task("d", "")].concat();
+    fs::write(root.join("suite.toml"), format!("about = ''\n{tasks}")).unwrap();
+    run_in(&root, "grade suite.toml --submissions class --unconfined --bin ./node --seeds 1 --jobs 1", 1);
+
+    run_in(&root, &format!("{VALID} --store-limit 0"), 0);
+    let page = fs::read_to_string(root.join("store/grades.html")).unwrap();
+    let document = roxmltree::Document::parse(page.trim_start_matches("<!DOCTYPE html>")).unwrap();
+    let cells = document.descendants().filter(|node| node.has_tag_name("td") && node.has_attribute("class"));
+    let links: Vec<_> = cells.map(|cell| cell.first_child().unwrap().attribute("href")).collect();
+    assert!(
+        matches!(links[..], [None, Some(_), Some(_), Some(_)]) && page.contains("(report removed)"),
+        "{page}"
+    );
+    assert!(links.iter().flatten().all(|link| root.join("store").join(link.replace("%20", " ")).exists()));
 }
 
 #[test]

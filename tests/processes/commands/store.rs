@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
+use std::process::Command;
 
 use crate::support::{numbered_folder, run_in};
 
@@ -87,5 +88,49 @@ fn the_report_of_a_plan_stays_although_its_link_moves() {
         let first = root.join("store/latest").canonicalize().unwrap();
         run_in(&root, &format!("{words} --store-limit 0"), 0);
         assert!(first.join("plan.json").exists());
+    }
+}
+
+#[test]
+fn no_file_has_the_password() {
+    let root = numbered_folder();
+    fs::create_dir_all(&root).unwrap();
+    let task = "[[task]]\nname = 'a'\nabout = ''\ntest = '-w echo --time-limit 1 --password hunter2'";
+    fs::write(root.join("suite.toml"), format!("about = ''\n{task}")).unwrap();
+    for (words, status) in [
+        (format!("{TEST} --password hunter2"), 0),
+        (format!("{TEST} --password=hunter2"), 0),
+        ("test --password hunter2 echo".to_owned(), 254),
+        ("explore -w echo --seeds 1 --summary summary.json --password hunter2".to_owned(), 0),
+        ("grade suite.toml --sim --seeds 1".to_owned(), 0),
+    ] {
+        let output = run_in(&root, &format!("{words} --junit junit.xml"), status);
+        let mut grep = Command::new("grep");
+        let found = grep.args(["-rl", "--exclude=suite.toml", "hunter2"]).arg(&root).output().unwrap();
+        assert!(found.stdout.is_empty() && !output.contains("hunter2"), "{words}: {found:?} {output}");
+    }
+}
+
+#[test]
+fn the_short_report_of_a_pass_has_the_command_for_the_full_one() {
+    for words in ["test --task 1 --sim", "grade gossip-glomers --task 1 --sim"] {
+        let root = numbered_folder();
+        run_in(&root, words, 0);
+        let short = root.join("store/latest").canonicalize().unwrap();
+        let mut names: Vec<_> =
+            fs::read_dir(&short).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        names.sort();
+        let expected = "checksums.txt index.html jepsen.log node-logs plan.json results.edn results.json";
+        assert_eq!(names, expected.split(' ').collect::<Vec<_>>());
+        assert!(run_in(&root, "logs", 254).contains("has no events, because its test passed"));
+
+        let page = fs::read_to_string(short.join("index.html")).unwrap();
+        let (flags, _) = page.split_once("messenger test ").unwrap().1.split_once("</pre>").unwrap();
+        assert!(page.len() < 20_000 && flags.contains("--plan"), "{page}");
+        run_in(&root, &format!("test {flags}"), 0);
+        assert!(run_in(&root, "logs", 0).contains("echo_ok"));
+        let [before, after] =
+            [short, root.join("store/latest")].map(|report| fs::read(report.join("plan.json")));
+        assert!(before.unwrap() == after.unwrap());
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use std::{fs, io, mem, thread};
+use std::{env, fs, io, mem, thread};
 
 use super::in_order::{Order, run_in_order};
 use super::interference::Disturbed;
@@ -15,12 +15,12 @@ use super::progress::Progress;
 use super::{first_exception, seeds};
 use crate::cli::interrupt::{catch_signals, check_signal};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::last;
 use crate::cli::job::plans::BY_CHANCE;
 use crate::cli::job::recorded::RecordedTest;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::{Job, TestSeeds};
 use crate::cli::job::test_args::TestArgs;
+use crate::cli::job::{further_tests, last};
 use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::summary::Summary;
@@ -124,7 +124,7 @@ impl<'a> Runner<'a> {
 
     /// Runs tests until one does not pass, and returns the last exit status.
     pub(super) fn run(&mut self, job: &Job<'_>) -> io::Result<u8> {
-        let subject = job.program.subject(&job.plan.settings)?;
+        let subject = job.program.subject(&job.plan.settings, self.args.confinement.clone())?;
         catch_signals()?;
         self.so_far = SoFar::default();
         first_exception::reset();
@@ -337,7 +337,7 @@ impl<'a> Runner<'a> {
     fn write_report(&mut self, test: PendingTest<'_>, judged: Judged, replay: Option<&Replay>) -> Ended {
         let seed = test.plan.settings.seed;
         let PendingTest { job, plan, folder, command, short_command, .. } = test;
-        let Judged { world, mut results, mut ending, recorded, .. } = judged;
+        let Judged { world, mut results, mut ending, recorded, has_only_plan, .. } = judged;
         if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {
@@ -417,7 +417,12 @@ impl<'a> Runner<'a> {
 
         // Each file is written, also after an error in an earlier one. The first error counts.
         let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
-        let written = recorded.and(report.write_in_store(&folder, &outcome));
+        let written = recorded.and(if has_only_plan && outcome.is_passed() {
+            report.write_short(&folder, &outcome, &self.command_for_full_report(job, &folder))
+        } else {
+            let rest = if has_only_plan { report::write_history_and_events(&world, &folder) } else { Ok(()) };
+            rest.and(report.write_in_store(&folder, &outcome))
+        });
         if written.is_ok() {
             self.store.publish(&folder);
             self.args.output.browser.offer(outcome.decision().verdict(), &folder.join("index.html"));
@@ -428,6 +433,16 @@ impl<'a> Runner<'a> {
         let has_crashed = (ending.has_exited && !is_excused)
             || failure.is_some_and(|failure| world.awaits_init(failure.node));
         Ended { outcome, folder, written, has_crashed }
+    }
+
+    /// Returns the command that runs the plan of a report.
+    fn command_for_full_report(&self, job: &Job<'_>, folder: &Path) -> String {
+        let flags = further_tests::flags_for(&folder.join("plan.json"), &job.program, self.line);
+        // A grade can have started this process in another folder than the user's.
+        match self.args.graded.as_ref().and_then(|_| env::current_dir().ok()) {
+            Some(current) => self.line.submission_command(&current, &flags),
+            None => self.line.command("test", &flags),
+        }
     }
 
     /// Adds the gaps that only all tests of a job can show to the test that has just passed.

@@ -14,6 +14,7 @@ use super::settings::Settings;
 use super::text;
 use super::traffic::Mix;
 use crate::workbench::checker::Verdict;
+use crate::workbench::report::checksums;
 use crate::workbench::report::files::write_texts;
 use crate::workbench::text::format::thousands;
 
@@ -69,7 +70,7 @@ impl Report<'_> {
         let workload = self.settings.mix.workload().name();
         let page = page::page(&self.title(), workload, self.outcome.as_deref()).into_string();
         let json = format!("{:#}\n", self.json());
-        write_texts(folder, [("index.html", &*page), ("results.json", &*json)])
+        write_texts(folder, [("results.json", &*json)]).and(checksums::write_with_page(folder, &page))
     }
 
     fn title(&self) -> String {
