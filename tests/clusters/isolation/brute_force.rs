@@ -3,9 +3,11 @@
 //! An execution is a choice of the indeterminate transactions that committed, and an order of the writes of each key. A
 //! history satisfies a model if one execution has no cycle and no read that the model forbids.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::ops::RangeInclusive;
 
 use fastrand::Rng;
+use messenger::internals::isolation::IsolationResults;
 use messenger::workbench::checker::models::Model;
 use messenger::workbench::checker::{Completion, Verdict};
 
@@ -334,7 +336,7 @@ fn permutations<T: Copy>(items: &mut [T], open: usize, accept: &mut impl FnMut(&
 }
 
 /// Returns a history of a simulated database, in which some reads are changed to other values or prefixes.
-fn random_history(seed: u64) -> Vec<Txn> {
+fn random_history(seed: u64, count: RangeInclusive<usize>) -> Vec<Txn> {
     let mut rng = Rng::with_seed(seed);
     let databases = [
         Database::Serializable,
@@ -344,7 +346,7 @@ fn random_history(seed: u64) -> Vec<Txn> {
         Database::Committed,
         Database::Anything,
     ];
-    let mut history = history(databases[rng.usize(..databases.len())], seed, rng.usize(2..=5));
+    let mut history = history(databases[rng.usize(..databases.len())], seed, rng.usize(count));
     let keys: BTreeMap<i64, Vec<i64>> =
         history.iter().flat_map(|txn| &txn.ops).fold(BTreeMap::new(), |mut keys, op| {
             if let Op::Write(key, value) = op {
@@ -373,7 +375,7 @@ fn random_history(seed: u64) -> Vec<Txn> {
 fn compare(has_lists: bool, seeds: std::ops::Range<u64>) {
     let mut verdicts = [0, 0];
     for seed in seeds {
-        let history = random_history(seed);
+        let history = random_history(seed, 2..=5);
         let brute = Brute::new(&history, has_lists);
         let is_garbage = brute.reads_garbage();
         let (contradicts, loses) =
@@ -391,6 +393,7 @@ fn compare(has_lists: bool, seeds: std::ops::Range<u64>) {
             let is_wrong = is_garbage || fits_itself && contradicts || keeps_updates && loses;
             let is_valid = !is_wrong && has_execution(cycles);
             let report = check(&history, has_lists, model);
+            assert!(report.undecided.is_empty(), "seed {seed}, {model}");
             // The checker for registers does not search for all write skew without the order of time.
             let may_be_missed = !has_lists
                 && (cycles, kept) >= (Cycles::Any, Kept::Nothing)
@@ -421,6 +424,93 @@ impl Brute<'_> {
             reads.iter().all(|other| one.2 != other.2 || one.3.iter().zip(other.3).all(|(a, b)| a == b))
         })
     }
+}
+
+/// The value of each register.
+type Registers = BTreeMap<i64, i64>;
+
+/// Runs transactions on a store with snapshot isolation, in all orders of their snapshots and commits.
+struct Store<'a> {
+    history: Vec<&'a Txn>,
+    in_realtime: bool,
+    tried: HashSet<(u32, u32, Registers)>,
+}
+
+impl Store<'_> {
+    /// Whether the other successful transactions can commit. `begun` and `committed` have a bit for each transaction.
+    fn can_finish(&mut self, begun: u32, committed: u32, registers: &Registers) -> bool {
+        let all = || (0..self.history.len()).map(|index| (1_u32 << index, self.history[index]));
+        let owed = || all().filter(|(bit, txn)| committed & bit == 0 && txn.completion == Completion::Ok);
+        if owed().next().is_none() {
+            return true;
+        }
+
+        let mut moves = Vec::new();
+        for (bit, txn) in all().filter(|(bit, _)| committed & bit == 0) {
+            if begun & bit != 0 {
+                let mut registers = registers.clone();
+                registers.extend(writes(txn));
+                moves.push((begun, committed | bit, registers));
+                continue;
+            }
+            let is_early = self.in_realtime && owed().any(|(_, other)| other.completed < txn.invoked);
+            let running = all().filter(|(bit, _)| begun & !committed & bit != 0);
+            let mut held = running.flat_map(|(_, other)| writes(other));
+            let conflicts = held.any(|(held, _)| writes(txn).any(|(key, _)| key == held));
+            if !is_early && !conflicts && reads_fit(txn, registers.clone()) {
+                moves.push((begun | bit, committed, registers.clone()));
+            }
+        }
+        moves
+            .into_iter()
+            .any(|next| self.tried.insert(next.clone()) && self.can_finish(next.0, next.1, &next.2))
+    }
+}
+
+fn writes(txn: &Txn) -> impl Iterator<Item = (i64, i64)> {
+    txn.ops.iter().filter_map(|op| match *op {
+        Op::Write(key, value) => Some((key, value)),
+        Op::Read(..) => None,
+    })
+}
+
+fn reads_fit(txn: &Txn, mut snapshot: Registers) -> bool {
+    txn.completion != Completion::Ok
+        || txn.ops.iter().all(|op| match op {
+            Op::Read(key, values) => snapshot.get(key) == values.as_deref().unwrap_or_default().last(),
+            Op::Write(key, value) => {
+                snapshot.insert(*key, *value);
+                true
+            }
+        })
+}
+
+fn has_nothing_to_check(report: &IsolationResults) -> bool {
+    report.dependencies == 0 || report.ok == 0 || report.has_nothing
+}
+
+#[test]
+fn snapshot_isolation_is_decided_as_a_store_would_run_it() {
+    let mut verdicts = [0, 0];
+    for seed in seeds() {
+        let history = random_history(seed, 6..=10);
+        for (model, in_realtime) in
+            [(Model::SnapshotIsolation, false), (Model::StrongSnapshotIsolation, true)]
+        {
+            let possible = history.iter().filter(|txn| txn.completion != Completion::Fail).collect();
+            let mut store = Store { history: possible, in_realtime, tried: HashSet::new() };
+            let is_valid = store.can_finish(0, 0, &Registers::new());
+            let report = check(&history, false, model);
+            let expected = match is_valid {
+                true if has_nothing_to_check(&report) => Verdict::Unknown,
+                true => Verdict::Valid,
+                false => Verdict::Invalid,
+            };
+            assert_eq!(report.verdict, expected, "seed {seed}, {model}: {history:#?}");
+            verdicts[usize::from(is_valid)] += 1;
+        }
+    }
+    assert!(verdicts.iter().all(|&count| count > 0), "{verdicts:?}");
 }
 
 /// 400 seeds, or the number in the variable `BRUTE_FORCE`.

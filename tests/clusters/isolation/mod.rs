@@ -6,3 +6,4 @@ mod histories;
 mod oracles;
 mod recorded;
 mod simulated;
+mod snapshots;

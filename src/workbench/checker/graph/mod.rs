@@ -169,6 +169,32 @@ impl Graph {
         vertex >= self.transactions
     }
 
+    /// Returns the graph of the [states](state_bits). It has a cycle if this graph has one without two consecutive
+    /// anti-dependencies (Cerone and Gotsman 2016).
+    ///
+    /// The even state of a transaction is its snapshot, and the odd state is its commit. An anti-dependency puts a snapshot
+    /// before a commit. Each other edge puts a commit before a snapshot. `commit_order` orders only the commits.
+    pub(super) fn snapshots_and_commits(&self, order: Order, commit_order: Order) -> Self {
+        let plain = plain_kinds(Class::GNonadjacent) | order_kinds(order);
+        let among_commits = kind::HUB | (order_kinds(commit_order) & !plain);
+        let mut edges = Vec::with_capacity(self.edges.len() + self.vertices());
+        for from in 0..number(self.vertices()) {
+            if !self.is_hub(from) {
+                edges.push(Edge::new(2 * from, 2 * from + 1, kind::WW));
+            }
+            for &OutEdge { to, label: kinds } in self.edges(from) {
+                for (from_state, to_state, mask) in
+                    [(1, 0, plain), (0, 1, kind::RW), (0, 0, kind::HUB), (1, 1, among_commits)]
+                {
+                    if kinds & mask != 0 {
+                        edges.push(Edge::new(2 * from + from_state, 2 * to + to_state, kinds & mask));
+                    }
+                }
+            }
+        }
+        Self::new(number(2 * self.vertices()), 2 * self.transactions, &edges)
+    }
+
     /// For each component, the transactions on cycles of this class or a graver one. For [`Class::GSingle`], the cycles can
     /// have more than one anti-dependency.
     pub(super) fn transactions_on_cycles(&self, class: Class, order: Order) -> Vec<Vec<u32>> {

@@ -66,19 +66,12 @@ impl Polygraph {
         }
 
         let ids: HashMap<u32, MemberId> = members.iter().copied().zip(0..).collect();
-        let mut keys = Vec::new();
-        for unordered in versions.unordered_writes() {
-            let mut member_writes = Vec::new();
-            for &version in unordered {
-                let Some(&writer) = ids.get(&versions.writers[version as usize]) else { continue };
-                let readers =
-                    versions.readers(version).filter_map(|reader| ids.get(&reader).copied()).collect();
-                member_writes.push(Write { writer, readers });
-            }
-            if member_writes.len() > 1 {
-                keys.push(member_writes);
-            }
-        }
+        let write = |&version: &u32| Write {
+            writer: ids[&versions.writers[version as usize]],
+            readers: versions.readers(version).filter_map(|reader| ids.get(&reader).copied()).collect(),
+        };
+        let keys = versions.unordered_writes_of(members);
+        let keys = keys.iter().map(|writes| writes.iter().map(write).collect()).collect();
         Self { members: members.to_vec(), known, keys }
     }
 

@@ -83,10 +83,8 @@ impl<'a> Refutation<'a> {
 
     /// All pairs of the members' writes to one key whose order is unknown.
     fn pairs_of_writes(&self) -> Vec<VersionPair> {
-        let is_of_member = |write: &u32| self.indices.contains_key(&self.versions.writers[*write as usize]);
         let mut pairs = Vec::new();
-        for writes in self.versions.unordered_writes() {
-            let writes: Vec<u32> = writes.iter().copied().filter(is_of_member).collect();
+        for writes in self.versions.unordered_writes_of(self.members) {
             for (first, second) in index_pairs(writes.len()) {
                 pairs.push(VersionPair { older: writes[first], newer: writes[second] });
             }

@@ -19,7 +19,7 @@ pub(crate) struct Versions<'a> {
     readers: Graph,
     /// An edge from each version to each one that is known to be later.
     pub before: Graph<Precedence>,
-    /// For each key: committed versions without a known order.
+    /// For each key: committed versions without a known order, sorted by their writers.
     pub unordered: Vec<Vec<u32>>,
 }
 
@@ -182,6 +182,24 @@ impl<'a> Versions<'a> {
     /// The writes of unknown order, for each key with at least two of them.
     pub(super) fn unordered_writes(&self) -> impl Iterator<Item = &[u32]> {
         self.unordered.iter().map(Vec::as_slice).filter(|writes| writes.len() > 1)
+    }
+
+    /// As [`Self::unordered_writes`], but only for these transactions. The time does not depend on the other transactions.
+    pub(super) fn unordered_writes_of(&self, transactions: &[u32]) -> Vec<Vec<u32>> {
+        let mut found = Vec::new();
+        for &transaction in transactions {
+            for op in self.history.ops_of(transaction) {
+                let key = self.history.ops[op].key;
+                let Some(writes) = self.unordered.get(key as usize) else { continue };
+                let index = writes.binary_search_by_key(&transaction, |&write| self.writers[write as usize]);
+                found.extend(index.map(|index| (key, index, writes[index])));
+            }
+        }
+        found.sort_unstable();
+        found.dedup();
+
+        let keys = found.chunk_by(|a, b| a.0 == b.0).filter(|writes| writes.len() > 1);
+        keys.map(|writes| writes.iter().map(|&(_, _, write)| write).collect()).collect()
     }
 
     /// The dependencies that follow from the order of two committed versions.

@@ -1,8 +1,9 @@
 //! Finds an order of the writes to a key if reads do not show their order.
 //!
 //! The history satisfies a model if at least one order of these writes does. The search first tries the order in real time,
-//! because correct databases nearly always keep it. If that order closes a forbidden cycle, it tries a [`Serial`] order. If
-//! there is none, it reorders the writes of the transactions around each cycle with a [`Polygraph`].
+//! because correct databases nearly always keep it. If that order closes a forbidden cycle, it tries a [`Serial`] order, of
+//! whole transactions or of their snapshots and commits. If there is none, it reorders the writes of the transactions
+//! around each cycle with a [`Polygraph`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -12,7 +13,7 @@ use super::orders;
 use super::polygraph::{Polygraph, STEPS_MAX};
 use super::refutation::Refutation;
 use super::results::Example;
-use super::serial::{Failure, Serial};
+use super::serial::{Failure, Moments, Serial};
 use super::versions::{VersionPair, Versions};
 use crate::workbench::checker::graph::search::LimitReached;
 use crate::workbench::checker::graph::{Edge, Graph, kind, order_kinds, plain_kinds, state_bits};
@@ -24,6 +25,9 @@ const GROUP_MAX: usize = 400;
 
 /// Maximum number of rounds. Each round corrects the order of the writes.
 const ROUNDS: usize = 40;
+
+/// The steps that each transaction of a group adds to the limit. So one hard group does not leave the others without steps.
+const STEPS_PER_MEMBER: u64 = 20_000;
 
 /// The search for an order of writes, for all models.
 pub(super) struct Search<'a> {
@@ -45,12 +49,12 @@ impl Search<'_> {
 
         let class = if order == Order::Realtime { class } else { class.min(Class::GNonadjacent) };
         let is_witness = |ranks: &[u32]| self.cycles_in_order(ranks, class, order).is_empty();
-        let ranks = self.topological_ranks(&self.times(), &Groups::new(0), class, order);
+        let ranks = self.topological_ranks(&self.times(Moments::One), &[], class, order);
         if is_witness(&ranks) {
             return Ok(None);
         }
 
-        let suspects = match self.serial_ranks(order) {
+        let suspects = match self.propose(class, order) {
             Some(Ok(ranks)) if is_witness(&ranks) => return Ok(None),
             Some(Err(Failure::Refuted(suspects))) if suspects.len() <= GROUP_MAX => suspects,
             _ => Vec::new(),
@@ -65,32 +69,54 @@ impl Search<'_> {
     }
 
     /// The estimated time at which each vertex took effect.
-    fn times(&self) -> Vec<u64> {
-        let transactions = self.versions.history.all.iter();
-        let mut times: Vec<u64> =
-            transactions.map(|transaction| transaction.took_effect().as_micros()).collect();
-        times.resize(self.graph.vertices(), 0);
-        times
+    fn times(&self, moments: Moments) -> Vec<u64> {
+        let time = |vertex| {
+            let transaction = self.versions.history.all.get(moments.transaction(vertex) as usize);
+            transaction.map_or(0, |transaction| transaction.took_effect().as_micros())
+        };
+        (0..number(self.graph.vertices())).map(time).collect()
     }
 
-    /// Looks for a serial order. Tries real time first even if the model does not need it, because it leaves few choices.
-    pub(super) fn serial_ranks(&self, order: Order) -> Option<Result<Vec<u32>, Failure>> {
+    /// Looks for an order of the commits. Tries real time first even if the model does not need it, because it leaves few
+    /// choices.
+    fn propose(&self, class: Class, order: Order) -> Option<Result<Vec<u32>, Failure>> {
         let versions = self.versions;
-        if versions.history.has_lists {
-            return None;
-        }
-
         if order != Order::Realtime {
             let (edges, vertices) = versions.dependencies();
             let graph = orders::graph(versions.history, &Order::ALL, edges, vertices);
-            if let Some(Ok(ranks)) = (Search { versions, graph: &graph }).serial_ranks(Order::Realtime) {
+            let timed = Search { versions, graph: &graph };
+            if let Some(Ok(ranks)) = timed.propose(class, Order::Realtime) {
+                return Some(Ok(ranks));
+            }
+            // A database with stale snapshots still commits in real time.
+            if let Some(Ok(ranks)) = timed.snapshot_ranks(order, Order::Realtime) {
                 return Some(Ok(ranks));
             }
         }
 
-        let ranks = self.topological_ranks(&self.times(), &Groups::new(0), Class::G2, Order::Realtime);
-        let has_cycle = ranks.contains(&NONE);
-        (!has_cycle).then(|| Serial::new(versions, self.graph, ranks).run())
+        let serial = self.serial_ranks(Moments::One);
+        if class == Class::G2 || matches!(serial, Some(Ok(_))) {
+            return serial;
+        }
+        self.snapshot_ranks(order, order)
+    }
+
+    /// As [`Self::serial_ranks`], for the graph of [`Graph::snapshots_and_commits`].
+    fn snapshot_ranks(&self, order: Order, commit_order: Order) -> Option<Result<Vec<u32>, Failure>> {
+        let graph = self.graph.snapshots_and_commits(order, commit_order);
+        Search { versions: self.versions, graph: &graph }.serial_ranks(Moments::Two)
+    }
+
+    /// Looks for a serial order of the vertices, and returns the rank of each commit. `None` if the graph has a cycle.
+    pub(super) fn serial_ranks(&self, moments: Moments) -> Option<Result<Vec<u32>, Failure>> {
+        let ranks = self.topological_ranks(&self.times(moments), &[], Class::G2, Order::Realtime);
+        if ranks.contains(&NONE) {
+            return None;
+        }
+
+        let transactions = 0..number(self.versions.history.len());
+        let ranks = Serial::new(self.versions, self.graph, moments, ranks).run();
+        Some(ranks.map(|ranks| transactions.map(|index| ranks[moments.commit(index) as usize]).collect()))
     }
 
     /// Reorders the writes around forbidden cycles until none is left. Returns the core if that is impossible.
@@ -98,30 +124,38 @@ impl Search<'_> {
         let transactions = &self.versions.history.all;
         let mut groups = Groups::new(transactions.len());
         let mut budget = STEPS_MAX;
-        let mut priorities = self.times();
+        let mut priorities = self.times(Moments::One);
 
         for round in 0..ROUNDS {
-            let ranks = self.topological_ranks(&priorities, &groups, class, order);
+            let decided = groups.take_edges();
+            let ranks = self.topological_ranks(&priorities, &decided, class, order);
             priorities = ranks.iter().copied().map(u64::from).collect();
-            let cycles = self.cycles_in_order(&ranks, class, order);
+            let mut cycles = self.cycles_in_order(&ranks, class, order);
             if cycles.is_empty() {
                 return Ok(None);
             }
+            if ranks.contains(&NONE) {
+                // The order of a group closes a cycle through transactions outside the group.
+                let ranked = if class == Class::G2 { class } else { Class::G1c };
+                cycles.extend(self.graph.with_edges(&decided).transactions_on_cycles(ranked, order));
+            }
 
-            groups.decided_in_parts.clear();
+            let mut is_limited = false;
             for group in groups.join(cycles) {
                 let mut members = groups.members[group].clone();
                 members.sort_by_key(|&member| transactions[member as usize].interval.invoked);
                 for part in parts(&members, round) {
-                    let Some(decided) = self.polygraph(part, class, order).solve(&ranks, &mut budget)? else {
-                        return Ok(Some(self.core(part, &ranks, class, order)));
-                    };
-                    if part.len() == members.len() {
-                        groups.decided[group] = decided;
-                    } else {
-                        groups.decided_in_parts.extend(decided);
+                    budget = STEPS_MAX.min(budget + STEPS_PER_MEMBER * part.len() as u64);
+                    match self.polygraph(part, class, order).solve(&ranks, &mut budget) {
+                        Ok(None) => return Ok(Some(self.core(part, &ranks, class, order))),
+                        Ok(Some(decided)) if part.len() == members.len() => groups.decided[group] = decided,
+                        Ok(Some(decided)) => groups.decided_in_parts.extend(decided),
+                        Err(LimitReached) => is_limited = true,
                     }
                 }
+            }
+            if is_limited {
+                break;
             }
         }
         Err(LimitReached)
@@ -172,12 +206,17 @@ impl Search<'_> {
         versions.unordered_writes().flatten().any(|&version| versions.readers(version).next().is_some())
     }
 
-    /// Returns the position of each vertex in an order that keeps all dependencies. Priorities decide the rest.
-    fn topological_ranks(&self, priorities: &[u64], groups: &Groups, class: Class, order: Order) -> Vec<u32> {
+    /// Returns the position of each vertex in an order that keeps all dependencies and decided edges. Priorities decide the
+    /// rest. A vertex on or after a cycle gets [`NONE`].
+    fn topological_ranks(
+        &self,
+        priorities: &[u64],
+        decided: &[Edge],
+        class: Class,
+        order: Order,
+    ) -> Vec<u32> {
         let vertices = number(self.graph.vertices());
-        let decided: Vec<Edge> =
-            groups.decided.iter().flatten().chain(&groups.decided_in_parts).copied().collect();
-        let decided = Graph::new(vertices, self.graph.transactions, &decided);
+        let decided = Graph::new(vertices, self.graph.transactions, decided);
         let rw = if class == Class::G2 { kind::RW } else { 0 };
         let mask = plain_kinds(Class::G2) | kind::HUB | rw | order_kinds(order);
         let successors = |vertex| {
@@ -314,6 +353,11 @@ impl Groups {
             decided: Vec::new(),
             decided_in_parts: Vec::new(),
         }
+    }
+
+    /// Returns the edges for the next round, and forgets those that hold for one round only.
+    fn take_edges(&mut self) -> Vec<Edge> {
+        self.decided.iter().flatten().copied().chain(mem::take(&mut self.decided_in_parts)).collect()
     }
 
     /// Merges groups until each of these sets is within one group. Returns the groups that grew or are large.

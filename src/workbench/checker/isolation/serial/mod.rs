@@ -1,4 +1,5 @@
-//! The search for a serial order of transactions on registers. It takes about linear time for a correct database.
+//! The search for a serial order of transactions, or of their snapshots and commits. It takes about linear time for a correct
+//! database.
 //!
 //! A *run* is a write of a key, the writes that replace it after reading it, and their readers. An order that keeps the known
 //! dependencies is serial if no two runs of a key overlap. The search replays an order. At an overlap, it decides which
@@ -27,11 +28,38 @@ const STEPS_IN_PLACE: usize = 100_000_000;
 /// Maximum size of all decisions, in numbers that their proofs store. A number takes about ten bytes.
 const STORED_MAX: usize = 50_000_000;
 
+/// The size that each vertex adds to that maximum when the replay reaches it.
+const STORED_PER_VERTEX: usize = 32;
+
 /// The size of a decision without its proof, in such numbers.
 const DECISION_SIZE: usize = 16;
 
 /// An index in [`Serial::decisions`].
 type DecisionId = u32;
+
+/// The vertices of each transaction in the graph of a search.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Moments {
+    /// Serializability: a transaction reads and commits at once.
+    One = 1,
+    /// Snapshot isolation. See [`Graph::snapshots_and_commits`].
+    Two = 2,
+}
+
+impl Moments {
+    const fn snapshot(self, transaction: u32) -> u32 {
+        transaction * self as u32
+    }
+
+    pub(super) const fn commit(self, transaction: u32) -> u32 {
+        self.snapshot(transaction + 1) - 1
+    }
+
+    /// The transaction of a vertex. For a hub, a number that no transaction has.
+    pub(super) const fn transaction(self, vertex: u32) -> u32 {
+        vertex / self as u32
+    }
+}
 
 /// The reason why the search found no order.
 pub(super) enum Failure {
@@ -98,6 +126,7 @@ struct Window {
 
 pub(super) struct Serial<'a> {
     graph: &'a Graph,
+    moments: Moments,
     runs: Runs,
     windows: Vec<Window>,
     /// The vertices, in an order that keeps the graph and the decisions.
@@ -116,20 +145,25 @@ pub(super) struct Serial<'a> {
     /// The vertices that the current walk reached.
     reached: Vec<u32>,
     steps_left: usize,
-    /// The size of all decisions. See [`STORED_MAX`].
+    /// The size of all decisions, less what the progress has added to the maximum. See [`STORED_MAX`].
     stored: usize,
 }
 
 impl<'a> Serial<'a> {
     /// Prepares the search. `ranks` has the position of each vertex in an order that keeps all edges of the graph.
-    pub(super) fn new(versions: &Versions<'_>, graph: &'a Graph, mut ranks: Vec<u32>) -> Self {
+    pub(super) fn new(
+        versions: &Versions<'_>,
+        graph: &'a Graph,
+        moments: Moments,
+        mut ranks: Vec<u32>,
+    ) -> Self {
         let mut order = vec![0; ranks.len()];
         for (vertex, &rank) in (0..).zip(&ranks) {
             order[rank as usize] = vertex;
         }
 
         // The sort is stable, and no edge leads to an earlier end of a window.
-        let windows = windows(versions, graph, &order);
+        let windows = windows(versions, graph, moments, &order);
         order.sort_by_key(|&vertex| windows[vertex as usize].latest);
         for (rank, &vertex) in (0..).zip(&order) {
             ranks[vertex as usize] = rank;
@@ -137,12 +171,13 @@ impl<'a> Serial<'a> {
 
         Self {
             graph,
-            runs: Runs::new(versions),
+            moments,
+            runs: Runs::new(versions, moments),
             windows,
             order,
             ranks,
             replayed: 0,
-            begun: vec![Vec::new(); versions.history.keys.len()],
+            begun: vec![Vec::new(); 2 * versions.history.keys.len()],
             decisions: Vec::new(),
             decided: vec![Vec::new(); graph.vertices()],
             arrivals: vec![None; graph.vertices()],
@@ -163,6 +198,7 @@ impl<'a> Serial<'a> {
             furthest += progress;
             let earned = progress.saturating_mul(STEPS_PER_VERTEX);
             self.steps_left = self.steps_left.saturating_add(earned).min(STEPS_IN_PLACE);
+            self.stored = self.stored.saturating_sub(progress.saturating_mul(STORED_PER_VERTEX));
 
             self.separate(overlap)?;
         }
@@ -188,7 +224,7 @@ impl<'a> Serial<'a> {
         None
     }
 
-    /// The rank of the last transaction of a run.
+    /// The rank of the last vertex of a run.
     fn end(&self, run: RunId) -> usize {
         self.runs.last(run).iter().map(|&last| self.ranks[last as usize] as usize).max().unwrap_or(0)
     }
@@ -274,7 +310,7 @@ impl<'a> Serial<'a> {
 
         while let Some(&Some(Arrival { from, decision })) = self.arrivals.get(vertex as usize) {
             if vertex < self.graph.transactions {
-                proof.transactions.insert(vertex);
+                proof.transactions.insert(self.moments.transaction(vertex));
             }
             match self.decisions.get(decision as usize) {
                 Some(Decision { proof: Some(premise), .. }) => proof.extend(premise),
@@ -341,9 +377,10 @@ impl<'a> Serial<'a> {
 }
 
 /// Returns the window of each vertex: from its request to its response, narrowed by the edges. `order` keeps all edges.
-fn windows(versions: &Versions<'_>, graph: &Graph, order: &[u32]) -> Vec<Window> {
+fn windows(versions: &Versions<'_>, graph: &Graph, moments: Moments, order: &[u32]) -> Vec<Window> {
     let mut windows = vec![Window { earliest: 0, latest: u64::MAX }; graph.vertices()];
-    for (window, transaction) in windows.iter_mut().zip(&versions.history.all) {
+    for (vertex, window) in (0..graph.transactions).zip(&mut windows) {
+        let transaction = &versions.history.all[moments.transaction(vertex) as usize];
         window.earliest = transaction.interval.invoked.as_micros();
         if transaction.completion == Completion::Ok {
             window.latest = transaction.interval.completed.as_micros();

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use fastrand::Rng;
 
-use super::{Failure, STORED_MAX, Serial};
+use super::{Failure, Moments, STORED_MAX, Serial};
 use crate::time::Instant;
 use crate::workbench::checker::isolation::versions::Versions;
 use crate::workbench::checker::isolation::writes::Search;
@@ -110,7 +110,7 @@ fn with_search<T>(history: &[Txn], run: impl FnOnce(Search<'_>) -> T) -> T {
 /// Whether the search finds an order. Asserts that the order keeps real time and explains all reads.
 fn finds_order(history: &[Txn]) -> bool {
     with_search(history, |search| {
-        let Some(Ok(ranks)) = search.serial_ranks(Order::Realtime) else { return false };
+        let Some(Ok(ranks)) = search.serial_ranks(Moments::One) else { return false };
         let mut order: Vec<_> = (0..).zip(history).collect();
         order.retain(|(index, txn)| {
             txn.completion == Completion::Ok || search.versions.writers.contains(index)
@@ -166,10 +166,8 @@ fn the_order_of_a_serial_database_is_found() {
 #[test]
 fn the_search_ends_at_its_limits() {
     with_search(&history(&mut Rng::with_seed(1), 300, 50), |search| {
-        let Some(Ok(ranks)) = search.serial_ranks(Order::Realtime) else {
-            panic!("the history has an order")
-        };
-        let serial = || Serial::new(search.versions, search.graph, ranks.clone());
+        let Some(Ok(ranks)) = search.serial_ranks(Moments::One) else { panic!("the history has an order") };
+        let serial = || Serial::new(search.versions, search.graph, Moments::One, ranks.clone());
         assert!(matches!(Serial { stored: STORED_MAX, ..serial() }.run(), Err(Failure::LimitReached)));
 
         let mut serial = Serial { steps_left: 0, ..serial() };
