@@ -109,14 +109,15 @@ impl Search<'_> {
 
     /// Looks for a serial order of the vertices, and returns the rank of each commit. `None` if the graph has a cycle.
     pub(super) fn serial_ranks(&self, moments: Moments) -> Option<Result<Vec<u32>, Failure>> {
-        let ranks = self.topological_ranks(&self.times(moments), &[], Class::G2, Order::Realtime);
-        if ranks.contains(&NONE) {
-            return None;
-        }
-
         let transactions = 0..number(self.versions.history.len());
-        let ranks = Serial::new(self.versions, self.graph, moments, ranks).run();
+        let ranks = self.serial(moments)?.run();
         Some(ranks.map(|ranks| transactions.map(|index| ranks[moments.commit(index) as usize]).collect()))
+    }
+
+    /// Prepares the search for a serial order. `None` if the graph has a cycle.
+    pub(super) fn serial(&self, moments: Moments) -> Option<Serial<'_>> {
+        let ranks = self.topological_ranks(&self.times(moments), &[], Class::G2, Order::Realtime);
+        (!ranks.contains(&NONE)).then(|| Serial::new(self.versions, self.graph, moments, ranks))
     }
 
     /// Reorders the writes around forbidden cycles until none is left. Returns the core if that is impossible.

@@ -166,8 +166,7 @@ fn the_order_of_a_serial_database_is_found() {
 #[test]
 fn the_search_ends_at_its_limits() {
     with_search(&history(&mut Rng::with_seed(1), 300, 50), |search| {
-        let Some(Ok(ranks)) = search.serial_ranks(Moments::One) else { panic!("the history has an order") };
-        let serial = || Serial::new(search.versions, search.graph, Moments::One, ranks.clone());
+        let serial = || search.serial(Moments::One).unwrap();
         assert!(matches!(Serial { stored: STORED_MAX, ..serial() }.run(), Err(Failure::LimitReached)));
 
         let mut serial = Serial { steps_left: 0, ..serial() };
