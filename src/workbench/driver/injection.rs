@@ -65,7 +65,8 @@ impl Injector {
 
 /// Gives a running node the faults that are active.
 pub(super) fn update(node: &mut Node, number: usize, world: &World) {
-    node.faults.activate(world.active_faults().filter(|action| action.affected_nodes().contains(&number)));
+    let actions = world.active_faults().map(|fault| &fault.action);
+    node.faults.activate(actions.filter(|action| action.affected_nodes().contains(&number)));
     node.jump_clock();
 }
 

@@ -86,7 +86,7 @@ const fn may_be_unready(invocation: &Invocation) -> bool {
 
 /// Returns the reason why an operation can fail on a correct node, if there is a reason. Until `elected`, the reason can be the
 /// election of a leader.
-fn excuse(invocation: &Invocation, elected: Instant, excuses: &Excuses<'_>) -> Option<Excuse> {
+fn excuse(invocation: &Invocation, elected: Instant, excuses: &Excuses) -> Option<Excuse> {
     if invocation.answer().is_some() {
         return None;
     }

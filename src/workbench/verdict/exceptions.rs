@@ -9,6 +9,7 @@ use std::ops::Range;
 use super::calls::CallIndex;
 use super::logged::{Error, Origin, errors, group, stderr_by_node};
 use super::setbacks::Setbacks;
+use super::spans::Spans;
 use crate::services::Service;
 use crate::time::Instant;
 use crate::workbench::environment::fault::Group;
@@ -29,8 +30,12 @@ pub(crate) fn describe(world: &World, names: &Names) -> Option<String> {
 
 fn unexcused(world: &World) -> Vec<Error> {
     let lines = stderr_by_node(world);
+    let disk_faults: BTreeMap<_, _> =
+        world.settings().node_numbers().map(|node| (node, disk_fault_times(world, node))).collect();
+    let has_disk_fault =
+        |error: &Error| disk_faults.get(&error.node).is_some_and(|times| times.contain(error.at));
     let mut exceptions: Vec<_> =
-        errors(&lines).filter(|error| error.origin.is_some() && !has_disk_fault(world, error)).collect();
+        errors(&lines).filter(|error| error.origin.is_some() && !has_disk_fault(error)).collect();
     if !exceptions.is_empty() {
         let starts = lines_of_starts(world);
         exceptions.retain(|error| {
@@ -66,12 +71,12 @@ fn has_calls(world: &World, node: usize) -> bool {
     peers.chain(Service::ALL.iter().copied().map(Address::Service)).any(|dest| world.has_called(node, dest))
 }
 
-fn has_disk_fault(world: &World, &Error { node, at, .. }: &Error) -> bool {
-    let mut faults = world.faults().iter().filter(|window| window.fault.kind().group == Group::Disks);
-    faults.any(|window| {
-        window.action.affected_nodes().contains(&node)
-            && (window.from..=window.to.unwrap_or(Instant::END)).contains(&at)
-    })
+fn disk_fault_times(world: &World, node: usize) -> Spans {
+    let faults = world.faults().iter().filter(|window| window.fault.kind().group == Group::Disks);
+    faults
+        .filter(|window| window.action.affected_nodes().contains(&node))
+        .map(|window| (window.from, window.to.unwrap_or(Instant::END)))
+        .collect()
 }
 
 /// Returns the node and the lines of its stderr for each start, which ends with `init_ok`.

@@ -8,10 +8,11 @@
 //!   them. If the nodes may use sockets, it excuses all of them.
 //! - It never excuses errors 1, 10 and 12, or a request during which the node called a service with an unknown type.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::calls::CallIndex;
 use super::reach::reached_nodes;
+use super::spans::Spans;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Interval;
@@ -54,33 +55,52 @@ pub(super) enum Faults<'a> {
     OfTest(&'a World),
 }
 
-/// A fault, and the nodes that it can affect.
-type Reach<'a> = (&'a Window, BTreeSet<usize>);
-
-/// See the [module](self).
-pub(super) struct Excuses<'a> {
-    recovery: Duration,
-    /// The faults that had an effect, or `None` if the faults are unknown.
-    faults: Option<Vec<Reach<'a>>>,
-    /// The node and the time of each call that a service has ignored.
-    ignored_calls: BTreeSet<(usize, Instant)>,
+/// The times of the faults that had an effect, each with its recovery.
+struct FaultTimes {
+    all: Spans,
+    /// For each node, the times of the faults that can affect it.
+    by_node: BTreeMap<usize, Spans>,
 }
 
-impl<'a> Excuses<'a> {
-    pub(super) fn new(faults: Faults<'a>, settings: &Settings) -> Self {
-        let recovery = recovery_time(settings);
-        let Faults::OfTest(world) = faults else {
-            return Self { recovery, faults: None, ignored_calls: BTreeSet::new() };
-        };
-
-        let with_nodes = |window: &'a Window| (window, reached_nodes(world, &window.action));
+impl FaultTimes {
+    fn new(world: &World, recovery: Duration) -> Self {
         // A correct node responds in spite of duplicates and late messages.
         let can_disturb = |window: &&Window| {
             window.has_effect() && !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
         };
+        let faults = world.faults().iter().filter(can_disturb);
+        // A span includes its end, and the recovery does not.
+        let after = recovery - Duration::from_micros(1);
+        let span = |window: &Window| (window.from, window.to.map_or(Instant::END, |to| to + after));
+
+        let mut by_node = BTreeMap::<_, Vec<_>>::new();
+        for window in faults.clone() {
+            for node in reached_nodes(world, &window.action) {
+                by_node.entry(node).or_default().push(span(window));
+            }
+        }
         Self {
-            recovery,
-            faults: Some(world.faults().iter().filter(can_disturb).map(with_nodes).collect()),
+            all: faults.map(span).collect(),
+            by_node: by_node.into_iter().map(|(node, spans)| (node, Spans::from_iter(spans))).collect(),
+        }
+    }
+}
+
+/// See the [module](self).
+pub(super) struct Excuses {
+    /// `None` if the faults are unknown.
+    faults: Option<FaultTimes>,
+    /// The node and the time of each call that a service has ignored.
+    ignored_calls: BTreeSet<(usize, Instant)>,
+}
+
+impl Excuses {
+    pub(super) fn new(faults: Faults<'_>, settings: &Settings) -> Self {
+        let Faults::OfTest(world) = faults else {
+            return Self { faults: None, ignored_calls: BTreeSet::new() };
+        };
+        Self {
+            faults: Some(FaultTimes::new(world, recovery_time(settings))),
             ignored_calls: ignored_calls(world),
         }
     }
@@ -107,12 +127,10 @@ impl<'a> Excuses<'a> {
     pub(super) fn has_fault(&self, node: usize, request: Interval, code: Option<ErrorCode>) -> bool {
         // A node that calls no other node can still refuse requests, for example because heartbeats are missing.
         let is_refusal = !matches!(code, None | Some(ErrorCode::TIMEOUT | ErrorCode::CRASH));
-        let affects = |(window, nodes): &Reach<'_>| {
-            window.from <= request.completed
-                && window.to.is_none_or(|ended| request.invoked < ended + self.recovery)
-                && (is_refusal || nodes.contains(&node))
-        };
-        self.faults.as_ref().is_none_or(|faults| faults.iter().any(affects))
+        self.faults.as_ref().is_none_or(|faults| {
+            let times = if is_refusal { Some(&faults.all) } else { faults.by_node.get(&node) };
+            times.is_some_and(|times| times.overlap(request.invoked, request.completed))
+        })
     }
 }
 

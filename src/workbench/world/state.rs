@@ -13,7 +13,7 @@ use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::{Agreements, Failure, FailureKind, UnexpectedReplies};
-use crate::workbench::environment::fault::{Action, Fault, PlannedFault, Time};
+use crate::workbench::environment::fault::{Fault, PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, EventLog, Journal};
 use crate::workbench::environment::nemesis::{DiskEffect, ProcessCommand, Window};
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
@@ -475,8 +475,8 @@ impl World {
     }
 
     /// The faults that have begun and not ended.
-    pub(crate) fn active_faults(&self) -> impl Iterator<Item = &Action> {
-        self.faults().iter().filter(|window| window.to.is_none()).map(|window| &window.action)
+    pub(crate) fn active_faults(&self) -> impl Iterator<Item = &Window> {
+        self.cluster.nemesis.active()
     }
 
     /// The client number of each process.

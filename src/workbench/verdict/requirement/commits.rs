@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use super::violation::Violation;
 use super::{Observed, REQUESTS_MIN};
 use crate::time::Duration;
-use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 
@@ -80,12 +79,9 @@ fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> 
 /// Describes the lists if most of them miss a commit of their client. A node can keep the commits of each client apart.
 fn outdated(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> Option<Violation> {
     let checked = after_commits(listed, commits, |poll, assign| {
-        let is_apart = |fault: &Interval| {
-            fault.completed < poll.interval.invoked || assign.interval.completed < fault.invoked
-        };
         poll.process == assign.process
             && poll.interval.completed + STALE_TIME <= assign.interval.invoked
-            && test.faults.iter().all(is_apart)
+            && !test.faults.overlap(poll.interval.invoked, assign.interval.completed)
     });
     let missed: Vec<_> =
         checked.iter().filter(|(listed, last)| misses(listed, last, &commits[listed.key.as_str()])).collect();

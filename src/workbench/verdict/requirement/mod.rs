@@ -12,8 +12,8 @@ mod violation;
 mod writes;
 
 use self::violation::Violation;
+use super::spans::Spans;
 use crate::time::Instant;
-use crate::workbench::checker::Interval;
 use crate::workbench::checker::requirement::{Requirement, Requirements};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
@@ -28,7 +28,7 @@ struct Observed<'a> {
     history: &'a [Invocation],
     names: &'a Names,
     /// When faults were active.
-    faults: &'a [Interval],
+    faults: &'a Spans,
     /// Whether a search has drawn or reduced the test. It can have so few keys that a correct node misses most by chance.
     is_drawn: bool,
 }
@@ -52,7 +52,7 @@ impl Observed<'_> {
 ///
 /// `is_isolated` is whether the nodes sent each other no message. Then no fault has hindered one.
 pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(Requirement, Violation)> {
-    let faults = intervals(if is_isolated { &[] } else { world.faults() });
+    let faults = spans(if is_isolated { &[] } else { world.faults() });
     Observed { history: world.history(), names, faults: &faults, is_drawn: true }
         .unmet(world.settings().search.requirements)
 }
@@ -60,15 +60,13 @@ pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(
 /// Returns why the test of a task fails a requirement. Such a test has enough keys and requests for stricter rules.
 #[cfg(unix)]
 pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
-    let faults = intervals(world.faults());
+    let faults = spans(world.faults());
     let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
     test.unmet(requirements)
         .map(|(_, violation)| violation.sentence)
         .or_else(|| refusals::of_each_request(world, names))
 }
 
-fn intervals(faults: &[Window]) -> Vec<Interval> {
-    let interval =
-        |window: &Window| Interval { invoked: window.from, completed: window.to.unwrap_or(Instant::END) };
-    faults.iter().map(interval).collect()
+fn spans(faults: &[Window]) -> Spans {
+    faults.iter().map(|window| (window.from, window.to.unwrap_or(Instant::END))).collect()
 }

@@ -3,6 +3,7 @@ use super::writes::KEYS_MIN;
 use super::*;
 use crate::json::parser::Parser;
 use crate::time::Instant;
+use crate::workbench::checker::Interval;
 use crate::workbench::history::Record;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Operation, Outcome};
@@ -45,6 +46,7 @@ fn judge_with_faults(
             ..invocation
         })
         .collect();
+    let faults = &faults.iter().map(|fault| (fault.invoked, fault.completed)).collect();
     Observed { history: &history, names: &Names::default(), faults, is_drawn: true }
         .judge(requirement)
         .map(|violation| violation.sentence)

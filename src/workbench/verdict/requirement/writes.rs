@@ -10,6 +10,7 @@ use crate::time::Duration;
 use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::verdict::spans::Spans;
 
 /// Minimum keys that have to miss a write. Many reads of one key can have a single cause.
 pub(super) const KEYS_MIN: usize = 5;
@@ -126,11 +127,9 @@ fn final_reads<'a>(
 
 impl Write<'_> {
     /// Whether the write succeeded, and no fault can have hindered its replication. The exercises require no retries.
-    fn can_replicate(&self, faults: &[Interval]) -> bool {
+    fn can_replicate(&self, faults: &Spans) -> bool {
         let Interval { invoked, completed } = self.transaction.interval;
-        let is_apart =
-            |fault: &Interval| fault.completed < invoked || completed + REPLICATION_TIME < fault.invoked;
-        self.transaction.answer().is_some() && faults.iter().all(is_apart)
+        self.transaction.answer().is_some() && !faults.overlap(invoked, completed + REPLICATION_TIME)
     }
 
     /// Whether the node of another transaction acknowledged this write before that transaction began.
