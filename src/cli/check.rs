@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{self, ExitCode};
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fs, io};
 
 use clap::Args;
@@ -12,17 +13,20 @@ use crate::args::whole_number;
 use crate::cli::input::expecting;
 use crate::cli::job::options::{Named, workloads};
 use crate::cli::job::result_files::protect_report;
-use crate::cli::print::progress::with_lines;
+use crate::cli::memory_limit::MemoryLimit;
+use crate::cli::print::progress::{with_lines, with_lines_and_ticks};
 use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::program_name;
 use crate::cli::print::summary::{add_summary, full_lines, meaning};
-use crate::cli::print::terminal::{exit_status, invalid, print, print_note, print_styled, with_flag};
+use crate::cli::print::terminal::{
+    INVALID_ARGUMENTS, exit_status, invalid, print, print_error, print_note, print_styled, with_flag,
+};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
 use crate::workbench::history::{Invocation, Names};
-use crate::workbench::history_file::{self, Limits, Recorded, Values};
+use crate::workbench::history_file::{self, Limits, ReadError, Recorded, Values};
 use crate::workbench::text::flag::{ACCOUNTS, INITIAL_VALUE, REPORT, TOTAL};
 use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::text::text_file;
@@ -125,10 +129,7 @@ struct Checked {
 
 pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let settings = settings(args)?;
-    let file = text_file::open(&args.file).map_err(expecting(&args.file, "a file with a history"))?;
-    let values = if args.independent { Values::Independent } else { Values::Any };
-    let recorded = history_file::read(file, args.workload.0, Limits::default(), values)
-        .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
+    let recorded = read(args)?;
     if args.edn {
         print_edn(recorded, args.workload.0)?;
         return Ok(ExitCode::SUCCESS);
@@ -144,10 +145,8 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let Recorded { mut histories, names, has_only_pairs } = recorded;
     let history_count = histories.len();
     let names = Arc::new(names);
-    let (index, judgement) = with_lines(
-        || progress(args.workload.0),
-        || Judgement::of_file(&mut histories, args.workload.0, &settings, &names),
-    );
+    let (index, judgement) =
+        watched(args, || Judgement::of_file(&mut histories, args.workload.0, &settings, &names));
     let may_need_flag = has_only_pairs && !args.independent && workload::is_program(args.workload.0);
     if may_need_flag && judgement.verdict != Verdict::Valid && !histories[index].1.is_empty() {
         print_note(
@@ -181,6 +180,36 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         report::write_recorded(folder, &title, args.workload.0, &history, judgement, &names, protect)?;
     }
     Ok(exit_status(decision, false))
+}
+
+fn read(args: &CheckArgs) -> io::Result<Recorded> {
+    let file = text_file::open(&args.file).map_err(expecting(&args.file, "a file with a history"))?;
+    let values = if args.independent { Values::Independent } else { Values::Any };
+    let memory_limit = MemoryLimit::current()
+        .filter(|limit| limit.of_history().memory_bytes < Limits::default().memory_bytes);
+    let limits = memory_limit.map_or_else(Limits::default, MemoryLimit::of_history);
+
+    history_file::read(file, args.workload.0, limits, values).map_err(|error| {
+        let is_of_memory = matches!(error, ReadError::TooLarge { limit, .. } if limit == limits.memory_bytes);
+        let cause = memory_limit.filter(|_| is_of_memory).map(|limit| format!(": {limit}"));
+        invalid(format!("{}: {error}{}", args.file.display(), cause.unwrap_or_default()))
+    })
+}
+
+/// Runs a check, and prints its progress. Ends the process if the check comes near the limit of its memory.
+fn watched<T>(args: &CheckArgs, check: impl FnOnce() -> T) -> T {
+    const PERIOD: Duration = Duration::from_millis(5);
+
+    let message = || progress(args.workload.0);
+    let Some(limit) = MemoryLimit::current() else { return with_lines(message, check) };
+    let is_near = limit.watch();
+    let refuse_if_near = move || {
+        if is_near() {
+            print_error(&format_args!("{}: the check takes too much memory: {limit}", args.file.display()));
+            process::exit(INVALID_ARGUMENTS.into());
+        }
+    };
+    with_lines_and_ticks(message, PERIOD, refuse_if_near, check)
 }
 
 fn progress(workload: &dyn Workload) -> String {

@@ -18,13 +18,28 @@ pub(in crate::cli) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnc
 
 /// Runs `work`, and prints a message at intervals meanwhile.
 pub(in crate::cli) fn with_lines<T>(message: impl Fn() -> String + Send, work: impl FnOnce() -> T) -> T {
+    with_lines_and_ticks(message, INTERVAL, || {}, work)
+}
+
+/// Like [`with_lines`], and the thread that prints also calls `tick` after each `period`.
+pub(in crate::cli) fn with_lines_and_ticks<T>(
+    message: impl Fn() -> String + Send,
+    period: Duration,
+    tick: impl Fn() + Send,
+    work: impl FnOnce() -> T,
+) -> T {
     let started = Instant::now();
     thread::scope(|scope| {
         // The end of `work` drops the sender, also in a panic.
         let (_sender, receiver) = mpsc::channel::<()>();
         scope.spawn(move || {
-            while receiver.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                print_progress(&format_args!("after {} s: {}", started.elapsed().as_secs(), message()));
+            let mut printed = started;
+            while receiver.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
+                tick();
+                if printed.elapsed() >= INTERVAL {
+                    printed = Instant::now();
+                    print_progress(&format_args!("after {} s: {}", started.elapsed().as_secs(), message()));
+                }
             }
         });
         work()

@@ -10,9 +10,9 @@ use crate::workbench::workload::{Workload, properties};
 /// The kind, the key and the value of an event, independent of their form in the file.
 #[derive(PartialEq)]
 pub(super) struct Content {
-    f: &'static str,
-    key: Option<i64>,
-    value: Data,
+    pub(super) f: &'static str,
+    /// The key, or nil, and the value.
+    pub(super) parts: Data,
 }
 
 impl Content {
@@ -33,14 +33,12 @@ impl Content {
             }
             _ => shape::convert(workload, f, &event.value, names),
         };
-        Self { f, key, value }
+        Self { f, parts: Data::List(vec![key.map_or(Data::Null, Data::Int), value]) }
     }
 
     /// Whether two events can belong to one operation: they are equal in all parts that both have.
     pub(super) fn matches(&self, other: &Self) -> bool {
-        self.f == other.f
-            && self.key.zip(other.key).is_none_or(|(own, other)| own == other)
-            && values_match(&self.value, &other.value)
+        self.f == other.f && values_match(&self.parts, &other.parts)
     }
 }
 

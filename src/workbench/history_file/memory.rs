@@ -12,6 +12,9 @@ const OPERATION_BYTES: usize = 600;
 /// Bytes for a name in the tables of [`Names`], without its text.
 const NAME_BYTES: usize = 200;
 
+/// Bytes for a feature of an [open](super::open) invocation: its entry in the index, and its part of the invocation.
+const FEATURE_BYTES: usize = 80;
+
 /// Bytes that the parser needs for each byte of a record. Each value takes at least two bytes of the record.
 const PARSER_BYTES: usize = 24;
 
@@ -22,16 +25,23 @@ pub(super) struct Memory {
     longest_record: usize,
     /// Number of names that `history_bytes` includes.
     names: usize,
+    features: usize,
 }
 
 impl Memory {
     pub(super) fn new(workload: &dyn Workload) -> Self {
         let value_percent = if properties(workload).copies_results { 200 } else { 150 };
-        Self { value_percent, history_bytes: 0, longest_record: 0, names: 0 }
+        Self { value_percent, history_bytes: 0, longest_record: 0, names: 0, features: 0 }
     }
 
     pub(super) const fn bytes(&self) -> usize {
-        self.history_bytes.saturating_add(self.longest_record.saturating_mul(PARSER_BYTES))
+        self.history_bytes
+            .saturating_add(self.longest_record.saturating_mul(PARSER_BYTES))
+            .saturating_add(self.features.saturating_mul(FEATURE_BYTES))
+    }
+
+    pub(super) const fn set_features(&mut self, count: usize) {
+        self.features = count;
     }
 
     pub(super) fn add_record(&mut self, length: usize) {

@@ -12,6 +12,7 @@ use super::error::{InvalidEvent, ReadError};
 use super::event::{Event, Members, Process, Reason, reason_in_value};
 use super::fields::{self, Values};
 use super::memory::Memory;
+use super::open::Open;
 use super::queues::{self, ByField};
 use super::registers::KeyCheck;
 use super::shape::{self, Step};
@@ -62,8 +63,8 @@ pub(super) struct Pairing<'a> {
     processes: HashMap<usize, State, RandomState>,
     /// For some processes, the index of an open operation that records its [parts](queues::is_part_of) as operations.
     outer: HashMap<usize, usize, RandomState>,
-    /// The index and the invocation of each operation that has no completion yet, in a file without processes.
-    open: Vec<(usize, Content)>,
+    /// The operations that have no completion yet, in a file without processes.
+    open: Open,
     /// For queues, the field `key` of each operation. It is `None` if the two events have different keys.
     queue_keys: Vec<Option<i64>>,
     key_check: KeyCheck,
@@ -122,7 +123,7 @@ impl<'a> Pairing<'a> {
             clock: Clock::default(),
             processes: HashMap::default(),
             outer: HashMap::default(),
-            open: Vec::new(),
+            open: Open::default(),
             queue_keys: Vec::new(),
             key_check: KeyCheck::default(),
             has_invocations: false,
@@ -175,6 +176,7 @@ impl<'a> Pairing<'a> {
             Some(completion) => self.complete(process, f, completion, event)?,
         }
         self.memory.add_names(&self.names);
+        self.memory.set_features(self.open.feature_count());
         Ok(())
     }
 
@@ -269,7 +271,7 @@ impl<'a> Pairing<'a> {
             self.begin_in_process(process, f, event.line)?;
         } else {
             let content = Content::new(self.workload, f, &event, self.key_check.has_keys(), &mut self.names);
-            self.open.push((self.history.len(), content));
+            self.open.insert(self.history.len(), content);
         }
         self.push(process, f, event)
     }
@@ -428,16 +430,16 @@ impl<'a> Pairing<'a> {
     /// the file has no invocations.
     fn end_by_value(&mut self, f: &'static str, event: &Event) -> Result<Option<usize>, InvalidEvent> {
         let completion = Content::new(self.workload, f, event, self.key_check.has_keys(), &mut self.names);
-        let mut candidates: Vec<_> =
-            (0..self.open.len()).filter(|&position| self.open[position].1.matches(&completion)).collect();
         // Nil can be a value, so an equal invocation comes before those that nil would match.
-        let is_equal = |&position: &usize| self.open[position].1 == completion;
-        if event.completion == Some(Completion::Ok) && candidates.iter().any(is_equal) {
-            candidates.retain(is_equal);
-        }
+        let equal = (event.completion == Some(Completion::Ok)).then(|| self.open.equal(&completion));
+        let candidates =
+            equal.filter(|equal| !equal.is_empty()).unwrap_or_else(|| self.open.matching(&completion));
 
         match candidates[..] {
-            [position] => Ok(Some(self.open.swap_remove(position).0)),
+            [index] => {
+                self.open.remove(index);
+                Ok(Some(index))
+            }
             [] if !self.has_invocations => Ok(None),
             [] => Err(InvalidEvent::new("the invocation of this operation before its end", "none")),
             _ => Err(InvalidEvent::new(
@@ -450,6 +452,7 @@ impl<'a> Pairing<'a> {
     /// Returns the histories. The operations are in the order of their invocations.
     pub(super) fn finish(mut self) -> Result<Recorded, ReadError> {
         self.key_check.finish()?;
+        self.open = Open::default();
         let instants = self.clock.instants();
         let has_times = instants.is_some();
         let instants = if let Some(instants) = instants {
@@ -519,15 +522,18 @@ impl<'a> Pairing<'a> {
             self.names.unordered_line = Some(self.entries[first].line);
         }
 
-        // A later invocation would also follow the operations that other processes completed at the same time.
-        let can_share_times =
+        // Where the checkers cannot order ties, a pause keeps the operations of a process in order. There is none after a
+        // time that processes share: the next operation would also follow those of the other processes.
+        let orders_ties =
             has_times && self.names.unordered_line.is_some() && Ties::can_be_ordered(&self.history);
-        let pause = Duration::from_micros((!can_share_times).into());
+        let shared_times = shared_completion_times(&self.history);
         indices.sort_by_key(|&index| self.history[index].interval.completed);
         let mut last_completions = HashMap::<usize, Instant, RandomState>::default();
         for index in indices {
             let Invocation { process, interval, .. } = &mut self.history[index];
             if let Some(previous) = last_completions.insert(*process, interval.completed) {
+                let has_pause = !orders_ties && shared_times.binary_search(&previous).is_err();
+                let pause = Duration::from_micros(has_pause.into());
                 interval.invoked = (previous + pause).min(interval.completed);
             }
         }
@@ -553,6 +559,14 @@ impl TimeKind {
             Self::Date => "a date",
         }
     }
+}
+
+/// Returns the times at which several processes completed an operation, in ascending order.
+fn shared_completion_times(history: &[Invocation]) -> Vec<Instant> {
+    let mut completions: Vec<_> = history.iter().map(|own| (own.interval.completed, own.process)).collect();
+    completions.sort_unstable();
+    completions.dedup();
+    completions.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| pair[0].0).collect()
 }
 
 /// Sets the result of an operation that ended as `fail` or `info`.

@@ -40,6 +40,49 @@ fn equal_times_are_concurrent_only_between_clients() {
 }
 
 #[test]
+fn a_process_that_continues_after_info_does_not_order_the_completions_of_others() {
+    let status = |others: &[(usize, &str, &str, usize)]| {
+        let line = |&(process, f, value, millis): &(usize, &str, &str, usize)| {
+            format!("{{:process {process} :type :ok :f :{f} :value {value} :time {millis}000000}}\n")
+        };
+        let info = "{:process 9 :type :info :f :write :value 9 :time 1000}\n".to_owned();
+        let lines: String = [(9, "read", "nil", 1)].iter().chain(others).map(line).collect();
+        check(&["-"], &(info + &lines)).0
+    };
+    // The last read can have begun at the time at which the write of 2 completed.
+    let shared = [(0, "write", "1", 2), (0, "write", "2", 4), (1, "read", "1", 4), (1, "read", "1", 5)];
+    assert_eq!(status(&shared), Some(2));
+    assert_eq!(status(&[shared[0], shared[1], (0, "read", "1", 5)]), Some(1));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_limit_of_the_process_gives_a_refusal_and_no_abort() {
+    let limited = |limit: &str, input: &str, history: &str| {
+        let script = format!("ulimit -c 0; ulimit {limit}; {input} | \"$0\" check -w lin-kv -");
+        let mut command = std::process::Command::new("bash");
+        command.args(["-c", &script, crate::support::messenger_path()]);
+        run_text(command, history.as_bytes())
+    };
+    // Each subset of the concurrent writes is a configuration, and no order has both reads.
+    let events = |kind| (0..60).map(move |process| format!("{process} :{kind} :write {}\n", process / 2));
+    let reads = [0, 1].map(|value| format!("0 :invoke :read nil\n0 :ok :read {value}\n"));
+    let hard: String = events("invoke").chain(events("ok")).chain(reads).collect();
+
+    for limit in ["-v 200000", "-d 60000"] {
+        assert_eq!(limited(limit, "cat", VALID).0, Some(0), "{limit}");
+        for (input, history, reason) in [
+            ("yes '0 :ok :write 1'", "", "the history takes more than"),
+            ("cat", &hard, "the check takes too much memory"),
+        ] {
+            let (status, stdout, stderr) = limited(limit, input, history);
+            let is_clear = stderr.contains(reason) && stderr.contains(&format!("`ulimit {limit}`"));
+            assert!(status == Some(254) && is_clear, "{status:?} {stdout}{stderr}");
+        }
+    }
+}
+
+#[test]
 fn two_clients_with_equal_times_are_ordered_in_one_search() {
     let history =
         without_pauses(0, &[("write", 1), ("read", 2)]) + &without_pauses(1, &[("write", 2), ("read", 1)]);
