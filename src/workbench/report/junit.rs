@@ -46,13 +46,15 @@ pub fn junit(suite: &str, cases: &[Case]) -> io::Result<String> {
     let failures = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Failed(_))).count();
     let errors = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Error(_))).count();
     let skipped = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Unverified(_))).count();
-    let counts =
-        format!(r#"tests="{}" skipped="{skipped}" failures="{failures}" errors="{errors}""#, cases.len());
+    let (tests, time) = (cases.len(), cases.iter().map(|case| case.took).sum::<Duration>().as_secs_f64());
+    let totals = format!(
+        r#"tests="{tests}" skipped="{skipped}" failures="{failures}" errors="{errors}" time="{time:.3}""#
+    );
 
     let mut xml = Vec::new();
     writeln!(xml, r#"<?xml version="1.0" encoding="UTF-8"?>"#)?;
-    writeln!(xml, r#"<testsuites name="messenger" {counts}>"#)?;
-    writeln!(xml, r#"    <testsuite name="{}" {counts}>"#, escaped(suite))?;
+    writeln!(xml, r#"<testsuites name="messenger" {totals}>"#)?;
+    writeln!(xml, r#"    <testsuite name="{}" {totals}>"#, escaped(suite))?;
     for case in cases {
         write_case(&mut xml, suite, case)?;
     }
