@@ -67,7 +67,8 @@ pub(super) fn calls(operations: &[Calls], mut out: impl Write) -> io::Result<()>
             writeln!(out, "{time:>10} {}", printable(&step.line()))?;
         }
     }
-    writeln!(out)
+    writeln!(out)?;
+    out.flush()
 }
 
 /// Prints the columns time, node, event and details.
