@@ -32,9 +32,10 @@ const LAYERS: [&str; 21] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 22] = [
+const WORKBENCH: [&str; 23] = [
     "text",
     "open_files",
+    "starter",
     "history",
     "checker",
     "trace",
@@ -257,6 +258,7 @@ fn only_the_shells_need_unix() {
         ["mio::", "rustix::", "signal_hook", "os::unix", "os::fd"].iter().any(|word| text.contains(word))
     };
     let driver = [
+        "confinement::rules",
         "environment",
         "processes",
         "program",

@@ -85,7 +85,7 @@ impl<'a> Output<'a> {
         summary: &'a SummaryFile<'a>,
         seeds: &Seeds,
     ) -> io::Result<Self> {
-        let subject = program.subject(&seeds.swarm.fixed)?;
+        let subject = program.subject(&seeds.swarm.fixed, None)?;
         let style = ProgressStyle::with_template("{prefix}{msg}").expect("the template is well formed");
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
         let started = Instant::now();

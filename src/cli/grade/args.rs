@@ -33,6 +33,12 @@ pub(crate) struct GradeArgs {
     /// Grade each subfolder of this folder; the program of --bin runs in the subfolder
     #[arg(long, value_name = "FOLDER", requires = "bin")]
     pub(super) submissions: Option<PathBuf>,
+    /// Pass this environment variable to the submissions, which otherwise get only a few, such as PATH and HOME; repeatable
+    #[arg(long, value_name = "NAME", requires = "submissions", value_parser = variable_name)]
+    pub(super) pass_env: Vec<String>,
+    /// Let the submissions read and change all your files, for a system without Landlock
+    #[arg(long, requires = "submissions")]
+    pub(super) unconfined: bool,
     /// Grade only these tasks, such as 3b-broadcast, 3b, 3 or 1,3b; repeatable
     #[arg(long = "task", value_name = "NAMES")]
     pub(super) tasks: Vec<String>,
@@ -103,6 +109,13 @@ impl GradeArgs {
     pub(super) fn page(&self) -> PathBuf {
         self.output.store.path.join(GRADES_PAGE)
     }
+}
+
+fn variable_name(name: &str) -> Result<String, &'static str> {
+    if name.is_empty() || name.contains(['=', ',', ' ']) {
+        return Err("expected the name of one variable, without a value");
+    }
+    Ok(name.to_owned())
 }
 
 const STABLE_NAMES_HELP: &str = "Leave the program and the seeds out of the names in that file, so that a build server keeps their history";

@@ -2,6 +2,7 @@
 
 mod args;
 mod brief;
+mod confine;
 mod output;
 mod progress;
 mod stop;
@@ -19,6 +20,7 @@ use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
 use self::brief::Brief;
+use self::confine::Class;
 use self::progress::Progress;
 use self::stop::Stop;
 use self::submission::Submission;
@@ -62,6 +64,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if args.submissions.is_some() {
         check_own_page(&args.page(), "grades")
             .map_err(|error| invalid(format!("{error}: use another --store")))?;
+        confine::check(args)?;
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, line, submissions.len())]));
@@ -78,13 +81,14 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
-    let expects_files = args.submissions.is_some() && submission::have_programs(args, &submissions);
+    let class = args.submissions.as_ref().map(|parent| Class::new(args, parent, &submissions)).transpose()?;
     let grader = Grader {
         args,
         line,
         stop: &stop,
         progress: Progress::new(),
-        expects_files,
+        submissions: &submissions,
+        class,
         mistake: OnceLock::new(),
     };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));

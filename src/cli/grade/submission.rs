@@ -1,10 +1,12 @@
 //! The programs to grade: one in the current folder, or one in each subfolder of `--submissions`.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use super::args::GradeArgs;
+use crate::cli::job::interpreters::script_extensions;
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::{SUBMISSIONS, Store};
 
@@ -41,10 +43,44 @@ pub(super) fn are_named(args: &GradeArgs, submissions: &[Submission]) -> bool {
 }
 
 /// Whether `--bin` names a file in the folder of a submission. Only a bare name can be a program on `PATH`.
-pub(super) fn have_programs(args: &GradeArgs, submissions: &[Submission]) -> bool {
+fn have_programs(args: &GradeArgs, submissions: &[Submission]) -> bool {
     let Some(bin) = &args.bin else { return false };
     let is_path = is_inside(bin.as_ref()) && bin.contains(['/', '{']);
     is_path || in_each(bin.as_ref(), submissions).any(|path| path.is_file())
+}
+
+/// Whether a program on `PATH` is an interpreter for a file in `folder`, with these arguments.
+///
+/// The name of a program that another submission has is no interpreter, unless it is a known one such as `node`.
+pub(super) fn is_interpreter<'a>(
+    program: &'a str,
+    args: impl Iterator<Item = &'a OsStr>,
+    folder: &Path,
+    submissions: &[Submission],
+) -> bool {
+    let manifest = match program {
+        "cargo" => Some("Cargo.toml"),
+        "npm" => Some("package.json"),
+        _ => None,
+    };
+    // An argument can be a command of a shell, a class path, or an option with its value.
+    let args: Vec<_> = args.collect();
+    let parts = args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.split([' ', ':', '=']));
+    let mut words = args.iter().copied().chain(parts.chain(manifest).map(OsStr::new));
+
+    words.any(|word| names_code(folder, word))
+        && (script_extensions(program).is_some()
+            || !in_each(program.as_ref(), submissions).any(|path| path.is_file()))
+}
+
+/// Whether a word names a file, a folder with files, or a module such as `app.Main` in the folder of a submission.
+fn names_code(folder: &Path, word: &OsStr) -> bool {
+    let module = word.to_string_lossy().replace('.', "/");
+    let modules = ["py", "class", "js"].map(|extension| PathBuf::from(format!("{module}.{extension}")));
+    let has_files =
+        |path: PathBuf| path.is_file() || fs::read_dir(path).is_ok_and(|mut files| files.next().is_some());
+    let mut paths = modules.into_iter().chain([word.into()]);
+    !word.is_empty() && paths.any(|path| is_inside(&path) && has_files(folder.join(path)))
 }
 
 /// Returns a path in the folder of each submission, unless it leaves that folder.

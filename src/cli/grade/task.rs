@@ -1,5 +1,6 @@
 //! Grades one task of one submission.
 
+use std::ffi::{OsStr, OsString};
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::OnceLock;
@@ -7,9 +8,10 @@ use std::time::{Duration, Instant};
 use std::{fs, io, mem};
 
 use super::args::GradeArgs;
+use super::confine::{Class, Confined};
 use super::progress::Progress;
 use super::stop::Stop;
-use super::submission::Submission;
+use super::submission::{Submission, is_interpreter};
 use super::suite::Checked;
 use super::test::Test;
 use crate::cli::interrupt::check_signal;
@@ -22,13 +24,13 @@ use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::flag::{
-    BIN, GAP_OF_LAST, GRADED, GRADED_GAP, HOSTS, ISOLATE, JSON, NO_PROJECT, NODE_ARGS, PATIENCE, POSITIONAL,
-    RULES, SEED, SEEDS, SIM, STORE, SUBMISSIONS, TASK, TASK_TESTS, TEST_TIMEOUT,
+    BIN, CONFINEMENT, GAP_OF_LAST, GRADED, GRADED_GAP, HOSTS, ISOLATE, JSON, NO_PROJECT, NODE_ARGS, PASS_ENV,
+    PATIENCE, POSITIONAL, RULES, SEED, SEEDS, SIM, STORE, SUBMISSIONS, TASK, TASK_TESTS, TEST_TIMEOUT,
+    UNCONFINED,
 };
 use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::mistake::Mistake;
 
 /// What all tasks of a grade share.
@@ -37,8 +39,9 @@ pub(super) struct Grader<'a> {
     pub(super) stop: &'a Stop,
     pub(super) progress: Progress,
     pub(super) line: &'a CommandLine<'a>,
-    /// Whether each submission should have the file of `--bin`.
-    pub(super) expects_files: bool,
+    pub(super) submissions: &'a [Submission],
+    /// `None` without `--submissions`.
+    pub(super) class: Option<Class>,
     /// The first mistake of a workload program. It is the error of the whole grade, but the other tasks still run.
     pub(super) mistake: OnceLock<Mistake>,
 }
@@ -51,6 +54,10 @@ struct Attempt<'a> {
     program: Option<String>,
     /// The gaps that are known before a test runs.
     gaps: Gaps,
+    /// The arguments that the command line and the task give the program.
+    words: Vec<&'a OsStr>,
+    /// `None` until the task runs, and without `--submissions`.
+    confined: Option<Confined>,
 }
 
 impl Grader<'_> {
@@ -64,10 +71,15 @@ impl Grader<'_> {
         };
         let own_program = self.line.programs().of(&workload).map(|path| path.to_string_lossy().into_owned());
         let program = own_program.or_else(|| self.args.bin.as_ref().map(fill_in));
-        let mut attempt =
-            Attempt { grader: self, submission, program, gaps: self.line.gaps(&self.line.flags) };
-        let on_path = attempt.program_on_path();
-        attempt.gaps.extend(on_path.clone().into_iter().chain(checked.gaps()));
+        let of_conversations = task.conversations.iter().flat_map(|conversation| &conversation.args);
+        let of_test = test.iter().flat_map(|test| test.flags.iter()).filter(|flag| flag.is(POSITIONAL));
+        let words = (self.args.args.iter().map(OsString::as_os_str))
+            .chain(of_conversations.map(OsStr::new))
+            .chain(of_test.filter_map(|flag| flag.value.as_deref()))
+            .collect();
+        let mut gaps = self.line.gaps(&self.line.flags);
+        gaps.extend(checked.gaps());
+        let mut attempt = Attempt { grader: self, submission, program, gaps, words, confined: None };
 
         let mut graded = Graded {
             task,
@@ -88,8 +100,6 @@ impl Grader<'_> {
         graded.took = started.elapsed();
         if !graded.is_passed() {
             graded.gaps = Gaps::default();
-        } else if let Some(gap) = on_path {
-            self.progress.suspend(|| print_note(&format_args!("task {}: {gap}", task.name)));
         }
         if let Some(seeds) = graded.test.as_ref().and_then(|test| test.seeds.as_ref()) {
             self.progress.suspend(|| print_note(&format_args!("task {}: {seeds}", task.name)));
@@ -124,14 +134,18 @@ impl Grader<'_> {
         let given = &self.line.flags;
         let kept =
             [SEED, SEEDS, SUBMISSIONS, BIN, SIM, HOSTS, ISOLATE, PATIENCE, TEST_TIMEOUT, STORE, NODE_ARGS];
-        given.only(&[POSITIONAL]).with(TASK, task).chain(&given.only(&kept))
+        let confinement = given.only(&[PASS_ENV, UNCONFINED]);
+        given.only(&[POSITIONAL]).with(TASK, task).chain(&confinement).chain(&given.only(&kept))
     }
 }
 
 impl Attempt<'_> {
-    fn run(&self, test: Option<&Test>, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
+    fn run(&mut self, test: Option<&Test>, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
         let Grader { args, stop, progress, .. } = self.grader;
         let program = self.program_path()?;
+        if let (Some(class), Some(folder)) = (&self.grader.class, &self.submission.folder) {
+            self.confined = Some(class.confine(folder)?);
+        }
         let task = graded.task;
         let name = match self.submission.folder {
             Some(_) => format!("{} of {}", task.name, self.submission.name),
@@ -142,6 +156,10 @@ impl Attempt<'_> {
             let command = self.command(&program);
             let step = format!("{name}: conversation {number} of {}", task.conversations.len());
             let run = || conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
+            let run = || match &self.confined {
+                Some(confined) => confined.confinement.conversation(run),
+                None => run(),
+            };
             if let Some(mismatch) = progress.step(&step, run)? {
                 // A signal ends the wait for a line, which is no failure of the program.
                 check_signal()?;
@@ -186,23 +204,16 @@ impl Attempt<'_> {
             Err(io::Error::other(format!("no program {program}: there is no such file")))
         } else if let Some(script) = self.script().filter(|script| !folder.join(script).exists()) {
             Err(io::Error::other(format!("no script {}: there is no such file", script.display())))
+        } else if self.submission.folder.is_some()
+            && !is_interpreter(program, self.words.iter().copied(), folder, self.grader.submissions)
+        {
+            Err(io::Error::other(format!(
+                "no program {program}: the submission has no such file, and only an interpreter for one of its files is \
+                 taken from PATH"
+            )))
         } else {
             Ok(program.into())
         }
-    }
-
-    /// Returns the gap of a program that is not the submission's.
-    fn program_on_path(&self) -> Option<Gap> {
-        // `program_path` is absolute for a file of the submission, and a bare name for a program on `PATH`.
-        if !self.grader.expects_files || self.program_path().ok()?.is_absolute() {
-            return None;
-        }
-        let text = format!(
-            "{} has no file {}, so the program on PATH ran",
-            self.submission.name,
-            self.program.as_ref()?
-        );
-        Some(Gap::new(GapKind::ProgramOnPath, text))
     }
 
     /// Returns the script in `--bin python3 -- node.py`.
@@ -307,7 +318,11 @@ impl Attempt<'_> {
         // The test runs in the submission's folder, where a relative path would name another store.
         let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
         let mut command = self.command(&std::env::current_exe()?);
-        command.args(["test", NO_PROJECT.name, JSON.name]).args(flags.with(STORE, store).words());
+        let mut flags = flags.with(STORE, store);
+        if let Some(confined) = &self.confined {
+            flags = flags.with(CONFINEMENT, &confined.file);
+        }
+        command.args(["test", NO_PROJECT.name, JSON.name]).args(flags.words());
 
         let timeout = timeout.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
         let output = self.grader.stop.run(&mut command, timeout)?;

@@ -3,11 +3,12 @@
 use std::os::unix::fs::symlink;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
-use std::{env, fs, io};
+use std::{fs, io};
 
 use super::program::Program;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::relay::hosts::address_of;
+use crate::workbench::starter;
 
 /// A note for a test whose program takes random numbers from the processor.
 pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: a program of a node contains RDRAND or RDSEED, whose numbers \
@@ -83,13 +84,13 @@ fn create_link(link: &Path, folder: &Path) -> io::Result<()> {
 }
 
 fn append_to_variable(command: &mut Command, name: &str, suffix: &str) {
-    let mut value = env::var_os(name).unwrap_or_default();
+    let mut value = starter::variable(name).unwrap_or_default();
     value.push(suffix);
     command.env(name, value);
 }
 
 fn set_default(command: &mut Command, name: &str, value: &str) {
-    if env::var_os(name).is_none() {
+    if starter::variable(name).is_none() {
         command.env(name, value);
     }
 }

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
+use crate::workbench::starter;
+
 /// How often the exit status is polled, and the pause after each poll.
 const EXIT_POLLS: u32 = 20;
 const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
@@ -42,7 +44,8 @@ impl Running {
 
         // With the lock, no process starts unlisted during `kill_all_and_exit`.
         let mut groups = groups();
-        let running = Self { child: command.spawn()?, mark: format!("{variable}={value}") };
+        let child = if variable == Self::OUTSIDE_TEST { command.spawn() } else { starter::spawn(command) }?;
+        let running = Self { child, mark: format!("{variable}={value}") };
         groups.insert(running.mark.clone(), running.group());
         Ok(running)
     }

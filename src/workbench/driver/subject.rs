@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use super::admission::GATE;
+use super::confinement::Confinement;
 use super::processes::{self, Ending, interrupted};
 use super::program::Program;
 use super::speed_hints::{SpeedHints, Stopwatch};
@@ -32,6 +33,8 @@ pub(crate) struct Executable {
     pub(crate) args: Vec<OsString>,
     /// Whether the stderr of its processes is also shown.
     pub(crate) shows_stderr: bool,
+    /// A test with it cannot use copies, which keep the access of their originals to another data folder.
+    pub(crate) confinement: Option<Confinement>,
 }
 
 /// The kind of a [`Subject`].
@@ -115,9 +118,11 @@ impl Subject<'_> {
             Self::Traced(executable, hints) => {
                 let program = executable.program(data, logs);
                 let mut stopwatch = Stopwatch::start();
-                let ending = traced::run(world, &program, originals, |world, now| {
-                    stopwatch.update(world);
-                    each_turn(world, now);
+                let ending = executable.confine(data, || {
+                    traced::run(world, &program, originals, |world, now| {
+                        stopwatch.update(world);
+                        each_turn(world, now);
+                    })
                 });
                 let mut hints = hints.lock().expect("no thread panicked");
                 hints.add(&stopwatch, &program);
@@ -128,7 +133,7 @@ impl Subject<'_> {
                 if let Some(program) = world.workload().properties().program {
                     program.await_start(world.settings());
                 }
-                processes::run(world, &executable.program(data, logs), each_turn)
+                executable.confine(data, || processes::run(world, &executable.program(data, logs), each_turn))
             }
         }
     }
@@ -151,6 +156,13 @@ impl Subject<'_> {
 }
 
 impl Executable {
+    fn confine(&self, data: &Path, run: impl FnOnce() -> io::Result<Ending>) -> io::Result<Ending> {
+        match &self.confinement {
+            Some(confinement) => confinement.test(data, run),
+            None => run(),
+        }
+    }
+
     fn program(&self, data: &Path, logs: &Path) -> Program {
         Program {
             path: self.path.clone(),

@@ -31,7 +31,6 @@ pub(crate) enum GapKind {
     /// A saved plan has run without a verdict.
     UnknownPlan,
     NoRaceDetector,
-    ProgramOnPath,
     /// Flags change the tests of a task, or leave some out.
     ChangedTask,
     MissingSeeds,
@@ -144,7 +143,7 @@ impl GapKind {
             Self::LateFault => (Warns, AfterTests, Lack, "a fault is planned after the time limit"),
             Self::OwnNode => (Warns, Heading, Lack, "the nodes are messenger's own; use --bin to test yours"),
             Self::ChangedTask => (Warns, Conclusion, Lack, "the task is changed by "),
-            Self::ProgramOnPath | Self::Other => (Warns, Submission, Lack, ""),
+            Self::Other => (Warns, Submission, Lack, ""),
         };
         Row { label, effect, place, subject }
     }

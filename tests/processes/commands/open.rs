@@ -88,7 +88,7 @@ fn a_grade_opens_its_failed_task_or_the_table_of_its_class() {
     assert!(!fs::read_to_string(folder.join("store/index.html")).unwrap().contains("grades.html"));
 
     fs::create_dir_all(folder.join("class/ann")).unwrap();
-    let words = "grade suite.toml --submissions class --bin ./missing --open";
+    let words = "grade suite.toml --submissions class --unconfined --bin ./missing --open";
     assert_eq!(opened(command(&folder, words, "./my browser"), 1), [page(&folder, "store/grades.html")]);
     assert!(fs::read_to_string(folder.join("store/index.html")).unwrap().contains("href=\"grades.html\""));
 }

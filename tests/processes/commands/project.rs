@@ -169,7 +169,8 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
     fs::create_dir_all(folder.join("class/ada")).unwrap();
     fs::write(folder.join("class/ada/messenger.toml"), "not TOML").unwrap();
     symlink(messenger_path(), folder.join("class/ada/node")).unwrap();
-    assert_eq!(used_keys(&folder, "grade suite.toml --submissions class --bin ./node"), "no key applies");
+    let class = "grade suite.toml --submissions class --unconfined --bin ./node";
+    assert_eq!(used_keys(&folder, class), "no key applies");
     assert!(run_in(&folder, "grade suite.toml --submissions class", 254).contains("--bin <FILE>"));
     assert_eq!(builds(&folder), 1);
 }

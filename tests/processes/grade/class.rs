@@ -283,7 +283,8 @@ fn a_test_ends_at_its_timeout() {
     let folder = folder("timeout");
     write_script(&submission(&folder, "hangs"), "exec sleep 600");
     write_suite(&folder, &[ECHO]);
-    let grade = grade_json(&folder, "suite.toml --submissions class --bin node --test-timeout 0.5", 1);
+    let grade =
+        grade_json(&folder, "suite.toml --submissions class --unconfined --bin node --test-timeout 0.5", 1);
     assert_eq!(
         grade["submissions"][0]["tasks"][0]["reason"],
         "the test did not end within 0.5 s (--test-timeout)"
@@ -314,7 +315,7 @@ fn options_give_a_csv_for_excel_and_names_without_seeds() {
         cases.map(|case| case.attribute("name").unwrap().to_owned()).collect()
     };
 
-    let options = "--csv a.csv --csv-excel --junit a.xml --junit-stable-names";
+    let options = "--unconfined --csv a.csv --csv-excel --junit a.xml --junit-stable-names";
     grade(&folder, &format!("suite.toml --submissions class --bin ./node.py {options}"), 0);
     let expected = "\u{feff}submission,points,maximum,a,errors\r\nZoë,1,1,1,\r\nann,1,1,1,\r\n";
     assert_eq!(fs::read_to_string(folder.join("a.csv")).unwrap(), expected);

@@ -434,24 +434,6 @@ fn a_grade_notes_an_idle_fault_beside_one_that_is_idle_in_some_seeds() {
 }
 
 #[test]
-fn a_grade_notes_a_submission_whose_program_is_only_on_the_path() {
-    let Some(root) = with_node("program-on-path") else { return };
-    write_suite(&root, "-w echo --node-count 1 --time-limit 1");
-    for name in ["a", "b"] {
-        fs::create_dir_all(root.join("class").join(name)).unwrap();
-    }
-    fs::create_dir(root.join("class/b/env")).unwrap();
-    let node = root.join("node.py");
-    let grade = format!("grade suite.toml --sim --submissions class --bin env -- {}", node.display());
-    assert!(!run_in(&root, &grade, 0).contains("on PATH"));
-
-    fs::copy(&node, root.join("class/a/env")).unwrap();
-    let output = run_in(&root, &grade, 0);
-    assert_has(&output, "task a: b has no file env, so the program on PATH ran");
-    assert!(!output.contains("a has no file"), "{output}");
-}
-
-#[test]
 fn a_mistake_in_the_flags_has_a_note_in_each_command_and_in_junit() {
     let Some(root) = with_node("slips") else { return };
     fs::write(root.join("names"), "n1,n2\n").unwrap();
@@ -676,7 +658,7 @@ fn a_grade_notes_a_program_outside_its_submissions() {
     fs::create_dir_all(root.join("class/ada")).unwrap();
     python(&root.join("class/ada/own.py"), NODE).unwrap();
     for (bin, is_noted) in
-        [("../../node.py", true), ("env -- ../../node.py", true), ("env -- ./own.py", false)]
+        [("../../node.py", true), ("/usr/bin/env -- ../../node.py", true), ("env -- ./own.py", false)]
     {
         let grade = format!("grade gossip-glomers --task 1 --sim --seeds 1 --submissions class --bin {bin}");
         let output = run_in(&root, &grade, 0);

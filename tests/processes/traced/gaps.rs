@@ -191,10 +191,6 @@ fn each_gap_is_in_each_output_of_each_command() {
     }
     write_suite(root, "[[task.conversation]]\nscript = '-> {}'");
     assert_gap(root, &format!("{CLASS} --bin ./node.py"), "a conversation checks no output");
-
-    fs::create_dir(root.join("class/b")).unwrap();
-    std::os::unix::fs::symlink(interpreter().unwrap(), root.join("class/b/cat")).unwrap();
-    assert_gap(root, &format!("{CLASS} --bin cat"), "a has no file cat, so the program on PATH ran");
 }
 
 #[test]

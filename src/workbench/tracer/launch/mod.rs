@@ -18,6 +18,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::{env, fs};
 
 use nix::libc;
+use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -28,7 +29,7 @@ use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
 use super::ptrace::inject::run_call;
 use super::ptrace::memory;
 use super::ptrace::stop::{Stop, run_to_edge, wait};
-use crate::workbench::open_files;
+use crate::workbench::{open_files, starter};
 
 /// The folders in which the C library looks for a program if `PATH` is not set.
 const DEFAULT_PATH: &str =
@@ -50,7 +51,7 @@ pub(super) const FILTER_BYTES_MAX: u64 = 8192;
 pub(super) fn launch(command: &Command, filter: &[[u8; 8]]) -> io::Result<(Child, Pid)> {
     let mut stub = stub_for(command)?;
     let spawning = spawns::SPAWNS.begin();
-    let mut child = stub.spawn()?;
+    let mut child = starter::spawn(&mut stub)?;
     let tid = Pid::from_raw(child.id().cast_signed());
     if let Err(error) = set_up(tid, filter) {
         let _ = child.kill();
@@ -140,6 +141,8 @@ fn attach(tid: Pid) -> io::Result<Call> {
 fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     let entry = attach(tid)?;
 
+    // A node shares the processor of its tracer, also if another thread has started it.
+    let _ = sched_getaffinity(Pid::from_raw(0)).and_then(|processors| sched_setaffinity(tid, &processors));
     // All nodes get the same limit, also after this process has raised its own.
     if let Some(limit) = open_files::original_limit() {
         let _ = prlimit(rustix::process::Pid::from_raw(tid.as_raw()), Resource::Nofile, limit);
