@@ -28,6 +28,7 @@ use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::World;
+use crate::workbench::world::origin::Origin;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::seed_counts::SeedCounts;
 
@@ -233,7 +234,8 @@ pub(super) fn save(
 fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
     let text_with = |seed_counts| {
         let mut text = Vec::new();
-        Plan { seed_counts, ..plan.clone() }.write(&mut text).map(|()| text)
+        let origin = Origin { is_saved: true, ..plan.origin.clone() };
+        Plan { seed_counts, origin, ..plan.clone() }.write(&mut text).map(|()| text)
     };
     // The name's hash omits the seed counts. They depend on the speed of the machine, and would give the same
     // test a second file.

@@ -12,6 +12,12 @@ use crate::cli::store::{SUBMISSIONS, Store};
 
 const SUBMISSIONS_MAX: usize = 10_000;
 
+/// Programs apart from the interpreters whose arguments can name code by its folder, or within a command.
+const LAUNCHERS: [&str; 9] = ["go", "sh", "bash", "env", "uv", "deno", "bun", "dotnet", "mix"];
+
+/// The extensions of files that are no scripts.
+const DATA: [&str; 9] = ["txt", "md", "json", "toml", "yaml", "yml", "csv", "conf", "db"];
+
 pub(super) struct Submission {
     pub(super) name: String,
     /// The working folder of its programs. `None` is the current folder.
@@ -51,7 +57,7 @@ fn have_programs(args: &GradeArgs, submissions: &[Submission]) -> bool {
 
 /// Whether a program on `PATH` is an interpreter for a file in `folder`, with these arguments.
 ///
-/// The name of a program that another submission has is no interpreter, unless it is a known one such as `node`.
+/// An unknown program needs a script among its arguments, and a name that no other submission has.
 pub(super) fn is_interpreter<'a>(
     program: &'a str,
     args: impl Iterator<Item = &'a OsStr>,
@@ -61,16 +67,23 @@ pub(super) fn is_interpreter<'a>(
     let manifest = match program {
         "cargo" => Some("Cargo.toml"),
         "npm" => Some("package.json"),
+        "make" => Some("Makefile"),
         _ => None,
     };
-    // An argument can be a command of a shell, a class path, or an option with its value.
     let args: Vec<_> = args.collect();
-    let parts = args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.split([' ', ':', '=']));
-    let mut words = args.iter().copied().chain(parts.chain(manifest).map(OsStr::new));
+    if manifest.is_none() && script_extensions(program).is_none() && !LAUNCHERS.contains(&program) {
+        let is_data = |path: &Path| {
+            path.extension().is_some_and(|extension| DATA.iter().any(|data| extension == *data))
+        };
+        let is_script = |path: &Path| is_inside(path) && folder.join(path).is_file() && !is_data(path);
+        return args.iter().map(Path::new).any(is_script)
+            && !in_each(program.as_ref(), submissions).any(|path| path.is_file());
+    }
 
+    // An argument can be a command of a shell, a class path, or an option with its value.
+    let parts = args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.split([' ', ':', '=', '*']));
+    let mut words = args.iter().copied().chain(parts.chain(manifest).map(OsStr::new));
     words.any(|word| names_code(folder, word))
-        && (script_extensions(program).is_some()
-            || !in_each(program.as_ref(), submissions).any(|path| path.is_file()))
 }
 
 /// Whether a word names a file, a folder with files, or a module such as `app.Main` in the folder of a submission.
@@ -79,7 +92,7 @@ fn names_code(folder: &Path, word: &OsStr) -> bool {
     let modules = ["py", "class", "js"].map(|extension| PathBuf::from(format!("{module}.{extension}")));
     let has_files =
         |path: PathBuf| path.is_file() || fs::read_dir(path).is_ok_and(|mut files| files.next().is_some());
-    let mut paths = modules.into_iter().chain([word.into()]);
+    let mut paths = modules.into_iter().chain([word.into(), module.into()]);
     !word.is_empty() && paths.any(|path| is_inside(&path) && has_files(folder.join(path)))
 }
 

@@ -71,13 +71,13 @@ pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Whether a file has a failure that a search has saved. A search saves none of messenger's own nodes.
 pub(in crate::cli) fn is_saved_failure(file: &Path, plan: &Plan) -> bool {
-    // The name of such a file ends with a CRC-32.
+    // A file of an earlier version does not state it, but its name ends with a CRC-32.
     let has_hash = |name: &str| {
         let hash = name.rsplit('-').next().unwrap_or_default();
         name.starts_with(plan.workload.name()) && hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok()
     };
-    plan.seed_counts.is_some()
-        || plan.origin.is_from_search()
+    plan.origin.is_saved
+        || plan.seed_counts.is_some()
         || file.parent().is_some_and(|folder| folder.ends_with(REGRESSIONS_FOLDER))
         || file.file_stem().and_then(OsStr::to_str).is_some_and(has_hash)
 }

@@ -156,7 +156,9 @@ impl<'a> Job<'a> {
             repeated_seed: None,
             may_pass_by_chance: match &source {
                 TestSource::Plan { report: Some(report) } => report.has_failed_in_real_time(),
-                TestSource::Plan { report: None } => !program.is_virtual && is_saved,
+                TestSource::Plan { report: None } => {
+                    !program.is_virtual && (is_saved || plan.origin.is_from_search())
+                }
                 TestSource::Flags | TestSource::Exercise => false,
             },
             is_saved,

@@ -55,9 +55,10 @@ impl Names {
 
     /// The client of a process: `c12`, or its name in a recorded history.
     pub fn client(&self, process: usize) -> String {
-        match i64::try_from(process) {
+        let client = *self.clients.get(&process).unwrap_or(&process);
+        match i64::try_from(client) {
             Ok(number) if self.replaced(number).is_some() => self.value(number),
-            _ => format!("c{}", self.clients.get(&process).unwrap_or(&process)),
+            _ => format!("c{client}"),
         }
     }
 

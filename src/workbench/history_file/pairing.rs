@@ -1,6 +1,6 @@
 //! Pairs the invocations of a file with their completions.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::mem;
 use std::num::NonZeroU32;
 
@@ -522,19 +522,37 @@ impl<'a> Pairing<'a> {
             self.names.unordered_line = Some(self.entries[first].line);
         }
 
-        // Where the checkers cannot order ties, a pause keeps the operations of a process in order. There is none after a
-        // time that processes share: the next operation would also follow those of the other processes.
-        let orders_ties =
-            has_times && self.names.unordered_line.is_some() && Ties::can_be_ordered(&self.history);
-        let shared_times = shared_completion_times(&self.history);
         indices.sort_by_key(|&index| self.history[index].interval.completed);
         let mut last_completions = HashMap::<usize, Instant, RandomState>::default();
-        for index in indices {
-            let Invocation { process, interval, .. } = &mut self.history[index];
-            if let Some(previous) = last_completions.insert(*process, interval.completed) {
-                let has_pause = !orders_ties && shared_times.binary_search(&previous).is_err();
-                let pause = Duration::from_micros(has_pause.into());
-                interval.invoked = (previous + pause).min(interval.completed);
+        let after_previous = |&index: &usize| {
+            let Invocation { process, interval, .. } = &self.history[index];
+            Some((index, last_completions.insert(*process, interval.completed)?))
+        };
+        let starts: Vec<_> = indices.iter().filter_map(after_previous).collect();
+
+        // A later invocation would also follow the operations that other processes completed at the same time.
+        let has_ties = has_times && self.names.unordered_line.is_some();
+        if has_ties && !Ties::can_be_ordered(&self.history) {
+            self.separate_indeterminate(&indices);
+        }
+        let pause = Duration::from_micros((!(has_ties && Ties::can_be_ordered(&self.history))).into());
+        for (index, previous) in starts {
+            let interval = &mut self.history[index].interval;
+            interval.invoked = (previous + pause).min(interval.completed);
+        }
+    }
+
+    /// Gives each of these operations that is indeterminate a process of its own. It precedes no later one of its client.
+    fn separate_indeterminate(&mut self, indices: &[usize]) {
+        let used: HashSet<_, RandomState> =
+            self.history.iter().map(|invocation| invocation.process).collect();
+        let mut unused = (0..).filter(|process| !used.contains(process));
+        for &index in indices {
+            let invocation = &mut self.history[index];
+            if invocation.outcome.completion() == Completion::Info
+                && let Some(process) = unused.next()
+            {
+                self.names.set_client(process, mem::replace(&mut invocation.process, process));
             }
         }
     }
@@ -559,14 +577,6 @@ impl TimeKind {
             Self::Date => "a date",
         }
     }
-}
-
-/// Returns the times at which several processes completed an operation, in ascending order.
-fn shared_completion_times(history: &[Invocation]) -> Vec<Instant> {
-    let mut completions: Vec<_> = history.iter().map(|own| (own.interval.completed, own.process)).collect();
-    completions.sort_unstable();
-    completions.dedup();
-    completions.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| pair[0].0).collect()
 }
 
 /// Sets the result of an operation that ended as `fail` or `info`.

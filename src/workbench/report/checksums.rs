@@ -38,7 +38,14 @@ pub(crate) fn is_unchanged(folder: &Path) -> Option<bool> {
     let path = Some(folder.join(FILE)).filter(|path| path.is_file())?;
     let text = fs::read_to_string(path).ok().filter(|text| text.ends_with(&format!(" {PAGE}\n")))?;
     let known: std::collections::HashSet<_> = text.split_inclusive('\n').collect();
-    let is_known = |file: &PathBuf| line_of(folder, file).is_ok_and(|line| known.contains(&*line));
+    let written = folder.join(FILE).metadata().ok()?.modified().ok()?;
+    // A checksum covers only the start of a node's large file.
+    let is_old =
+        |file: fs::Metadata| file.len() <= NODE_BYTES_MAX || file.modified().is_ok_and(|at| at <= written);
+    let is_known = |file: &PathBuf| {
+        line_of(folder, file).is_ok_and(|line| known.contains(&*line))
+            && (file.components().count() == 1 || folder.join(file).symlink_metadata().is_ok_and(is_old))
+    };
     Some(files(folder).iter().filter(|file| *file != Path::new(FILE)).all(is_known))
 }
 

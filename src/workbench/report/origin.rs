@@ -81,6 +81,7 @@ pub(crate) fn of_outcome(outcome: &Outcome, plan: &Plan) -> Origin {
         overrides_report: false,
         extent,
         was_emptied: false,
+        is_saved: false,
         was_unknown: outcome.verdict == Status::Unknown && extent != Extent::Cut && plan.may_be_reduced(),
         // A repetition that passed has no finding, only the gap.
         was_data_race: finding == DATA_RACE || outcome.gaps.has_kind(GapKind::NoRaceDetector),

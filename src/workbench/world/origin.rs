@@ -23,6 +23,9 @@ pub(crate) struct Origin {
     /// Whether the failure was a data race, which only some builds report.
     #[serde(rename = "data_race", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) was_data_race: bool,
+    /// Whether a search has saved the plan as a failure of a user's program.
+    #[serde(rename = "saved", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_saved: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) failed_task: Option<FailedTask>,
 }

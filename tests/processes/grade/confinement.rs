@@ -19,13 +19,13 @@ def move(): write('own'); os.rename('own', temporary + '/own'); os.remove(tempor
 def read_environment(): assert open(f'/proc/{os.getppid()}/environ').read()
 allowed = [
     "write(temporary + '/a')", "write('/dev/null')", "open(root + '/suite.toml')", "open('../shared')",
-    "os.environ['PASSED']", "os.environ['HOME']",
+    "os.environ['PASSED']", "os.environ['HOME']", "os.listdir('..')", "__import__('multiprocessing').Lock()",
 ]
 if os.stat('.').st_dev == os.stat(temporary).st_dev: allowed += ["move()"]
 forbidden = [
-    "open('../bob/notes')", "write('../bob/notes')", "os.truncate('../bob/notes', 0)", "os.listdir('../bob')",
+    "open('../bob/notes')", "write('../bob/notes')", "os.truncate('../bob/notes', 0)",
     "os.link('../bob/notes', 'link')", "open(root + '/elsewhere/notes')", "write('../new')", "write(root + '/new')",
-    "os.listdir('../store')", "open('../store/.gitignore')", "os.listdir(temporary + '/../..')",
+    "open('../store/.gitignore')",
     "os.environ['TOKEN']", "os.environ['JAVA_TOOL_OPTIONS'].index('secret')",
 ]
 if data:

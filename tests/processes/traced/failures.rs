@@ -604,8 +604,10 @@ fn a_saved_plan_needs_its_program_and_can_pass_by_chance_in_real_time() {
     run_in(&root, &format!("{EXPLORE} --shrink 1 -- wrong"), 1);
     let name = fs::read_dir(root.join("saved")).unwrap().next().unwrap().unwrap().file_name();
     let file = format!("saved/{}", name.display());
+    fs::copy(root.join(&file), root.join("renamed.json")).unwrap();
     for command in [
         "test --sim --plan saved",
+        "test --sim --plan renamed.json",
         &format!("test --sim --plan {file}"),
         &format!("explore --seeds 1 --plan {file}"),
         "explore --seeds 1 --plan store/latest",

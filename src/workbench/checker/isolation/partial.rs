@@ -3,7 +3,8 @@
 //! Such a model forbids only some cycles of a class, and Elle reports none of them. So a history with such a cycle is unknown.
 //! The shapes of the cycles follow Adya (1999), and Cerone, Gotsman and Yang (2017).
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::iter;
 
 use super::fractured;
 use super::versions::Versions;
@@ -11,6 +12,9 @@ use crate::workbench::checker::graph::search::{self, Weight};
 use crate::workbench::checker::graph::{Edge, Graph, kind};
 use crate::workbench::checker::models::{Class, Model};
 use crate::workbench::checker::transactions::{Action, MicroOp, number};
+
+/// Maximum later writes of a key that count as missed by a read. It keeps the graph linear.
+const MISSED_MAX: usize = 8;
 
 /// Whether a history without a forbidden anomaly has a cycle that can violate the model.
 pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
@@ -23,19 +27,10 @@ pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
         Model::MonotonicView | Model::MonotonicSnapshotRead | Model::MonotonicAtomicView => {
             fractured::has_late_omission(versions)
         }
-        Model::CausalCerone => {
-            let is_of_read = |edge: &Edge| edge.label & (kind::WR | kind::RW | kind::HUB) != 0;
-            has_cycle(&with_edges(versions, is_of_read), Class::GSingle)
-        }
+        Model::CausalCerone => has_cycle(&with_reads_and_misses(versions), Class::GSingle),
         Model::Prefix => has_cycle(&with_misses_after_reads(versions), Class::G2),
-        Model::UpdateAtomic => !missed_rivals(versions).is_empty(),
-        Model::CursorStability => missed_rivals(versions).into_iter().any(|(rival, later)| {
-            let [rival, later] = [rival, later].map(|vertex| &history.ops[history.ops_of(vertex)]);
-            let is_write = |op: &MicroOp| matches!(op.action, Action::Write(_));
-            let writes = |ops: &[MicroOp], key| ops.iter().any(|op| op.key == key && is_write(op));
-            let mut reads = later.iter().enumerate().filter(|(_, op)| !is_write(op));
-            reads.any(|(index, read)| writes(&later[index..], read.key) && writes(rival, read.key))
-        }),
+        Model::UpdateAtomic => has_stale_update(versions) || has_missed_rival(versions),
+        Model::CursorStability => has_stale_update(versions),
         Model::ParallelSnapshotIsolation => has_cycle(&with_edges(versions, |_| true), Class::GSingle),
         Model::UpdateSerializable => {
             has_cycle(&with_edges(versions, |edge| !is_read_only(edge.from)), Class::G2)
@@ -44,8 +39,26 @@ pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
     }
 }
 
-/// Returns each pair of transactions in which the second one overwrites the first one, misses a write of it, and reads none.
-fn missed_rivals(versions: &Versions<'_>) -> Vec<(u32, u32)> {
+/// Whether a transaction has read a key and then written it, and another one has written the key in between.
+fn has_stale_update(versions: &Versions<'_>) -> bool {
+    let history = versions.history;
+    (0..number(history.len())).any(|transaction| {
+        let mut first_reads = HashMap::new();
+        history.ops_of(transaction).any(|op| {
+            let MicroOp { key, action } = history.ops[op];
+            let read = *first_reads.entry(key).or_insert_with(|| versions.version_read(op));
+            let (Some(read), Action::Write(written)) = (read, action) else { return false };
+            let mut writers =
+                versions.before.edges(read).iter().filter_map(|later| versions.writer(later.to)).peekable();
+            versions.writer(written) == Some(transaction)
+                && writers.peek().is_some()
+                && writers.all(|writer| writer != transaction)
+        })
+    })
+}
+
+/// Whether a transaction overwrites another one, misses a write of it, and reads none.
+fn has_missed_rival(versions: &Versions<'_>) -> bool {
     let (edges, _) = versions.dependencies();
     let pairs =
         |kinds: u8| edges.iter().filter(move |edge| edge.label & kinds != 0).map(|edge| (edge.from, edge.to));
@@ -53,8 +66,22 @@ fn missed_rivals(versions: &Versions<'_>) -> Vec<(u32, u32)> {
     let is_transaction = |vertex: u32| vertex < number(versions.history.len());
     pairs(kind::WW | kind::READ_WW)
         .filter(|&(rival, later)| is_transaction(rival) && is_transaction(later) && rival != later)
-        .filter(|&(rival, later)| misses.contains(&(later, rival)) && !reads.contains(&(rival, later)))
-        .collect()
+        .any(|(rival, later)| misses.contains(&(later, rival)) && !reads.contains(&(rival, later)))
+}
+
+/// Returns the graph of the reads, and of the next writes of its key that each read has missed.
+fn with_reads_and_misses(versions: &Versions<'_>) -> Graph {
+    let (mut edges, vertices) = versions.dependencies();
+    edges.retain(|edge| edge.label & (kind::WR | kind::RW | kind::HUB) != 0);
+    for version in 0..versions.count() {
+        let next = |&version: &u32| Some(versions.before.edges(version).first()?.to);
+        let later = iter::successors(next(&version), next).take(MISSED_MAX);
+        for writer in later.filter_map(|later| versions.writer(later)) {
+            let readers = versions.readers(version).filter(|&reader| reader != writer);
+            edges.extend(readers.map(|reader| Edge::new(reader, writer, kind::RW)));
+        }
+    }
+    Graph::new(vertices, number(versions.history.len()), &edges)
 }
 
 /// Returns the graph of some dependencies.
@@ -121,6 +148,14 @@ mod tests {
             (
                 &["w 1 1", "r 1, w 1 2", "r 1 1 2"],
                 "cursor-stability update-atomic parallel-snapshot-isolation",
+            ),
+            (
+                &["w 1 1", "w 1 2", "r 1, w 1 3", "r 1 1 2 3"],
+                "cursor-stability update-atomic parallel-snapshot-isolation",
+            ),
+            (
+                &["w 1 1", "w 1 2", "r 1 1 2, w 2 1", "r 1, r 2 1"],
+                "causal-cerone prefix parallel-snapshot-isolation",
             ),
             (&early_miss, ""),
             (&late_miss, "monotonic-view monotonic-snapshot-read monotonic-atomic-view"),

@@ -20,6 +20,9 @@ const VERSION: ABI = ABI::V3;
 
 const WRITABLE_DEVICES: [&str; 5] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
 
+/// The folder of POSIX semaphores, such as the locks of Python's `multiprocessing`.
+const SHARED_MEMORY: &str = "/dev/shm";
+
 /// What root keeps: the use of files that belong to a student, a change of its user, and low ports.
 ///
 /// Other capabilities would let a process read the environment or the memory of the grade.
@@ -41,6 +44,12 @@ pub(super) fn restrict_thread(writable: &[PathBuf], hidden: &[OsString]) -> io::
     // A missing rule only forbids more, and a file can vanish at any time.
     for device in WRITABLE_DEVICES {
         let _ = allow(&mut rules, device.as_ref(), AccessFs::WriteFile | AccessFs::Truncate);
+    }
+    // Python lists a folder to import from it, and a rule for a folder holds for all that is below it.
+    allow(&mut rules, "/".as_ref(), AccessFs::ReadDir.into())?;
+    if !hidden.iter().any(|path| Path::new(path).starts_with(SHARED_MEMORY)) {
+        let access = AccessFs::WriteFile | AccessFs::Truncate | AccessFs::MakeReg | AccessFs::RemoveFile;
+        let _ = allow(&mut rules, SHARED_MEMORY.as_ref(), access);
     }
     for path in all_but(hidden) {
         let _ = allow(&mut rules, &path, AccessFs::from_read(VERSION));
