@@ -235,7 +235,7 @@ fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
     let text_with = |seed_counts| {
         let mut text = Vec::new();
         let origin = Origin { is_saved: true, ..plan.origin.clone() };
-        Plan { seed_counts, origin, ..plan.clone() }.write(&mut text).map(|()| text)
+        Plan { origin, seed_counts, ..plan.clone() }.write(&mut text).map(|()| text)
     };
     // The name's hash omits the seed counts. They depend on the speed of the machine, and would give the same
     // test a second file.

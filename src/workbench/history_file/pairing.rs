@@ -531,11 +531,11 @@ impl<'a> Pairing<'a> {
         let starts: Vec<_> = indices.iter().filter_map(after_previous).collect();
 
         // A later invocation would also follow the operations that other processes completed at the same time.
-        let has_ties = has_times && self.names.unordered_line.is_some();
-        if has_ties && !Ties::can_be_ordered(&self.history) {
+        let can_share_times = has_times && self.names.unordered_line.is_some();
+        if can_share_times && !Ties::can_be_ordered(&self.history) {
             self.separate_indeterminate(&indices);
         }
-        let pause = Duration::from_micros((!(has_ties && Ties::can_be_ordered(&self.history))).into());
+        let pause = Duration::from_micros((!(can_share_times && Ties::can_be_ordered(&self.history))).into());
         for (index, previous) in starts {
             let interval = &mut self.history[index].interval;
             interval.invoked = (previous + pause).min(interval.completed);
