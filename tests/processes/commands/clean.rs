@@ -50,8 +50,8 @@ fn only_old_reports_without_foreign_files_are_removed() {
         fs::write(file, "a text of the user").unwrap();
     }
     symlink(&outside, with_data.join("data/n1/link")).unwrap();
-    let plan = fs::read_to_string(with_plan.join("plan.json")).unwrap();
-    fs::write(with_plan.join("plan.json"), plan.replacen("echo", "ECHO", 1)).unwrap();
+    let text = fs::read_to_string(with_plan.join("plan.json")).unwrap();
+    fs::write(with_plan.join("plan.json"), text.replacen("echo", "ECHO", 1)).unwrap();
     symlink(&linked, store.join("good")).unwrap();
     symlink(linked_file.join("plan.json"), store.join("echo/plan")).unwrap();
     let keep = renamed.with_file_name(format!("{}-keep", name(&renamed)));

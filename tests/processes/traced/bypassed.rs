@@ -59,7 +59,7 @@ fn test(mode: &str, options: &str, fault: &str, status: i32) -> Option<String> {
     let (python, folder) = (interpreter()?, numbered_folder());
     fs::write(folder.join("node.py"), NODE).unwrap();
     let words = format!("test -w g-set --seed 1 --time-limit 3 --rate 10 {options}");
-    let mut command = messenger(&Vec::from_iter(words.split(' ')));
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
     command.args(["--fault", fault, "--bin", python, "--", "node.py", mode]).current_dir(folder);
 
     let (found, stdout, stderr) = run_text(command, b"");
