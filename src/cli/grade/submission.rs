@@ -75,8 +75,8 @@ pub(super) fn is_interpreter<'a>(
         let is_data = |path: &Path| {
             path.extension().is_some_and(|extension| DATA.iter().any(|data| extension == *data))
         };
-        let is_script = |path: &Path| is_inside(path) && folder.join(path).is_file() && !is_data(path);
-        return args.iter().map(Path::new).any(is_script)
+        let is_script = |path: PathBuf| is_inside(&path) && folder.join(&path).is_file() && !is_data(&path);
+        return args.iter().flat_map(|arg| paths_of(arg)).any(is_script)
             && !in_each(program.as_ref(), submissions).any(|path| path.is_file());
     }
 
@@ -88,12 +88,16 @@ pub(super) fn is_interpreter<'a>(
 
 /// Whether a word names a file, a folder with files, or a module such as `app.Main` in the folder of a submission.
 fn names_code(folder: &Path, word: &OsStr) -> bool {
-    let module = word.to_string_lossy().replace('.', "/");
-    let modules = ["py", "class", "js"].map(|extension| PathBuf::from(format!("{module}.{extension}")));
     let has_files =
         |path: PathBuf| path.is_file() || fs::read_dir(path).is_ok_and(|mut files| files.next().is_some());
-    let mut paths = modules.into_iter().chain([word.into(), module.into()]);
-    !word.is_empty() && paths.any(|path| is_inside(&path) && has_files(folder.join(path)))
+    !word.is_empty() && paths_of(word).any(|path| is_inside(&path) && has_files(folder.join(path)))
+}
+
+/// Returns the paths that a word can name: itself, or those of a module.
+fn paths_of(word: &OsStr) -> impl Iterator<Item = PathBuf> {
+    let module = word.to_string_lossy().replace('.', "/");
+    let modules = ["py", "class", "js"].map(|extension| PathBuf::from(format!("{module}.{extension}")));
+    modules.into_iter().chain([word.into(), module.into()])
 }
 
 /// Returns a path in the folder of each submission, unless it leaves that folder.

@@ -530,15 +530,19 @@ impl<'a> Pairing<'a> {
         };
         let starts: Vec<_> = indices.iter().filter_map(after_previous).collect();
 
-        // A later invocation would also follow the operations that other processes completed at the same time.
+        // Where the checkers need not order ties, a pause keeps the operations of a process in order. There is none after
+        // a time that processes share: the next operation would also follow those of the other processes.
         let can_share_times = has_times && self.names.unordered_line.is_some();
-        if can_share_times && !Ties::can_be_ordered(&self.history) {
+        let orders_ties = can_share_times && Ties::can_be_ordered(&self.history);
+        let mut shared_times = Vec::new();
+        if can_share_times && !orders_ties {
+            shared_times = shared_completion_times(&self.history);
             self.separate_indeterminate(&indices);
         }
-        let pause = Duration::from_micros((!(can_share_times && Ties::can_be_ordered(&self.history))).into());
         for (index, previous) in starts {
+            let has_pause = !orders_ties && shared_times.binary_search(&previous).is_err();
             let interval = &mut self.history[index].interval;
-            interval.invoked = (previous + pause).min(interval.completed);
+            interval.invoked = (previous + Duration::from_micros(has_pause.into())).min(interval.completed);
         }
     }
 
@@ -577,6 +581,14 @@ impl TimeKind {
             Self::Date => "a date",
         }
     }
+}
+
+/// Returns the times at which several processes completed an operation, in ascending order.
+fn shared_completion_times(history: &[Invocation]) -> Vec<Instant> {
+    let mut completions: Vec<_> = history.iter().map(|own| (own.interval.completed, own.process)).collect();
+    completions.sort_unstable();
+    completions.dedup();
+    completions.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| pair[0].0).collect()
 }
 
 /// Sets the result of an operation that ended as `fail` or `info`.

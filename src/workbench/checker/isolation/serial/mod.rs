@@ -8,11 +8,13 @@
 //!
 //! The results are only proposals: the caller verifies them.
 
+mod moments;
 mod runs;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::mem;
 
+pub(super) use self::moments::Moments;
 use self::runs::{RunId, Runs};
 use super::versions::Versions;
 use crate::workbench::checker::Completion;
@@ -36,30 +38,6 @@ const DECISION_SIZE: usize = 16;
 
 /// An index in [`Serial::decisions`].
 type DecisionId = u32;
-
-/// The vertices of each transaction in the graph of a search.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Moments {
-    /// Serializability: a transaction reads and commits at once.
-    One = 1,
-    /// Snapshot isolation. See [`Graph::snapshots_and_commits`].
-    Two = 2,
-}
-
-impl Moments {
-    const fn snapshot(self, transaction: u32) -> u32 {
-        transaction * self as u32
-    }
-
-    pub(super) const fn commit(self, transaction: u32) -> u32 {
-        self.snapshot(transaction + 1) - 1
-    }
-
-    /// The transaction of a vertex. For a hub, a number that no transaction has.
-    pub(super) const fn transaction(self, vertex: u32) -> u32 {
-        vertex / self as u32
-    }
-}
 
 /// The reason why the search found no order.
 pub(super) enum Failure {

@@ -4,7 +4,7 @@
 //! values are visible from its first commit to the last snapshot that reads them. Its writers hold the key from their first
 //! snapshot to their last commit. So the search gets two runs, as if of two keys.
 
-use super::Moments;
+use super::moments::Moments;
 use crate::workbench::checker::graph::{Edge, Graph};
 use crate::workbench::checker::isolation::versions::{Source, Versions};
 use crate::workbench::checker::transactions::number;
