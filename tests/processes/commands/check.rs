@@ -53,6 +53,7 @@ fn a_process_that_continues_after_info_does_not_order_the_completions_of_others(
     let shared = [(0, "write", "1", 2), (0, "write", "2", 4), (1, "read", "1", 4), (1, "read", "1", 5)];
     assert_eq!(status(&shared), Some(2));
     assert_eq!(status(&[shared[0], shared[1], (0, "read", "1", 5)]), Some(1));
+    assert_eq!(status(&[shared[0], shared[1], shared[2], (0, "read", "1", 5)]), Some(1));
 }
 
 #[test]
