@@ -537,7 +537,10 @@ impl<'a> Pairing<'a> {
         let mut shared_times = Vec::new();
         if can_share_times && !orders_ties {
             shared_times = shared_completion_times(&self.history);
-            self.separate_indeterminate(&indices);
+            // The models of transactions need the process of each, and order them without times.
+            if !matches!(self.form, Form::Transactions) {
+                self.separate_indeterminate(&indices);
+            }
         }
         for (index, previous) in starts {
             let has_pause = !orders_ties && shared_times.binary_search(&previous).is_err();

@@ -1,6 +1,7 @@
 //! `checksums.txt`: the files that a report in a store had when its test ended.
 //!
-//! A line has a file's CRC-32, length and path, but no time, so it also holds for a copy of the report.
+//! A line has a file's CRC-32, length and path, but no time, so it also holds for a copy of the report. Only a node's
+//! large file also has to be older than this one.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read as _};

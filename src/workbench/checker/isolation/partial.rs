@@ -42,19 +42,25 @@ pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
 /// Whether a transaction has read a key and then written it, and another one has written the key in between.
 fn has_stale_update(versions: &Versions<'_>) -> bool {
     let history = versions.history;
-    (0..number(history.len())).any(|transaction| {
-        let mut first_reads = HashMap::new();
-        history.ops_of(transaction).any(|op| {
-            let MicroOp { key, action } = history.ops[op];
-            let read = *first_reads.entry(key).or_insert_with(|| versions.version_read(op));
-            let (Some(read), Action::Write(written)) = (read, action) else { return false };
-            let mut writers =
-                versions.before.edges(read).iter().filter_map(|later| versions.writer(later.to)).peekable();
-            versions.writer(written) == Some(transaction)
-                && writers.peek().is_some()
-                && writers.all(|writer| writer != transaction)
+    // The versions of a register have no certain order.
+    history.has_lists
+        && (0..number(history.len())).any(|transaction| {
+            let mut first_reads = HashMap::new();
+            history.ops_of(transaction).any(|op| {
+                let MicroOp { key, action } = history.ops[op];
+                let read = *first_reads.entry(key).or_insert_with(|| versions.version_read(op));
+                let (Some(read), Action::Write(written)) = (read, action) else { return false };
+                let mut writers = versions
+                    .before
+                    .edges(read)
+                    .iter()
+                    .filter_map(|later| versions.writer(later.to))
+                    .peekable();
+                versions.writer(written) == Some(transaction)
+                    && writers.peek().is_some()
+                    && writers.all(|writer| writer != transaction)
+            })
         })
-    })
 }
 
 /// Whether a transaction overwrites another one, misses a write of it, and reads none.
