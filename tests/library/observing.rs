@@ -100,6 +100,23 @@ fn latencies_of_requests_and_calls_are_reported() {
 }
 
 #[test]
+fn each_peer_has_its_timeouts_and_errors() {
+    let mut cluster = start();
+    let relay = |target| json!({"type": "relay", "msg_id": 1, "target": target, "payload": {"type": "read"}});
+    cluster.receive("c1", relay("n2"));
+    cluster.receive("n2", json!({"type": "error", "in_reply_to": 1, "code": 20}));
+    cluster.receive("c2", relay("n3"));
+    cluster.pass_ms(10_000);
+
+    let report = report(&mut cluster);
+    let calls = &report["round_trip_us"];
+    let counts = |times: &Value| json!([times["count"], times["timeouts"], times["errors"]]);
+    assert_eq!(counts(&calls["by_peer"]["n2"]), json!([1, 0, 1]), "{report}");
+    assert_eq!(counts(&calls["by_peer"]["n3"]), json!([0, 3, 0]), "{report}");
+    assert_eq!(counts(&calls["all"]), json!([1, 3, 1]), "{report}");
+}
+
+#[test]
 fn bench_stats_counts_responses_since_init() {
     let mut cluster = start();
     let request = json!({"type": "bench_stats", "msg_id": 1});
@@ -362,7 +379,7 @@ fn latencies_include_the_time_of_a_full_stdout() {
 
 /// A histogram takes 20 KB.
 #[test]
-fn at_most_64_peers_have_histograms() {
+fn peers_after_the_first_64_are_summed_up() {
     let names: Vec<String> = (1..=70).map(|n| format!("n{n}")).collect();
     let mut node = Node::spawn(&mut messenger(&[]));
     let init = json!({"src": "c0", "dest": "n1", "body":

@@ -95,10 +95,11 @@ impl<H> Context<'_, H> {
         } else {
             return core.ignore_reply(envelope);
         };
-        core.writer.metrics.round_trip(call.peer.0, core.now - sent);
+        core.writer.metrics.calls.record_round_trip(call.peer.0, core.now - sent);
         core.writer.effects.current = call.origin;
 
         if envelope.body.kind == "error" {
+            core.writer.metrics.calls.failures(call.peer.0).errors += 1;
             let Some(error) = core.handle_error(call, msg_id, &envelope.body) else { return };
             core.record_error(call.peer, error.code);
             let error = core.final_error(call, error);
@@ -158,6 +159,9 @@ impl<H> Context<'_, H> {
         core.writer.effects.current = call.origin;
 
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
+        if refusal.is_none() {
+            core.writer.metrics.calls.failures(peer.0).timeouts += 1;
+        }
         let retries = call.retries.as_mut().filter(|retries| {
             let allows_retry = retries.policy.may_retry_timeout() || refusal.is_some();
             allows_retry && retries.has_attempts_left(now, due)
