@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
 use crate::workbench::starter;
 
@@ -148,7 +148,8 @@ fn signal_family(group: u32, mark: &str, signal: Signal) -> bool {
 
     let marked = find_processes(|folder| has_mark(folder, mark));
     let others: Vec<Pid> = marked.filter(|&other| Some(other) != pid).collect();
-    for &other in &others {
+    // A member of the group has the signal already, and many programs exit at once after a second SIGTERM.
+    for &other in others.iter().filter(|&&other| getpgid(Some(other)).ok() != pid) {
         let _ = kill_process(other, signal);
     }
     !others.is_empty()

@@ -57,6 +57,11 @@ impl Stderr {
         }
     }
 
+    /// Returns the log alone, whose further lines do not reach the test.
+    pub(super) fn into_log(self) -> StderrLog {
+        self.log
+    }
+
     /// Describes the limit of the test's storage that explains the end of the node, if there is one.
     pub(super) fn reached_limit(&self, program: &Program, status: Option<ExitStatus>) -> Option<String> {
         Storage::measure(&program.data).reached_limit(status, self.write_error)

@@ -59,6 +59,15 @@ impl StderrLog {
         Ok(())
     }
 
+    /// Writes a note as a line of its own. The log takes at most `room` more bytes.
+    pub(super) fn begin_last_part(&mut self, note: &str, room: u64) -> io::Result<()> {
+        self.end_line();
+        let file = &mut self.file;
+        file.limit = file.limit.min(file.length + room);
+        let newline = if file.is_within_line { "\n" } else { "" };
+        file.append(format!("{newline}({note})\n").as_bytes())
+    }
+
     /// Ends a line without a newline, and returns it.
     pub(super) fn end_line(&mut self) -> Option<String> {
         self.partial.take_unfinished().inspect(|text| self.last_lines.push(text.clone()))
@@ -119,13 +128,15 @@ struct LogFile {
     path: PathBuf,
     length: u64,
     limit: u64,
+    /// Whether the last write has left a line without its newline.
+    is_within_line: bool,
 }
 
 impl LogFile {
     fn open(path: PathBuf, limit: u64) -> io::Result<Self> {
         let file = File::options().create(true).append(true).open(&path).map_err(with_path(&path))?;
         let length = file.metadata().map_err(with_path(&path))?.len();
-        Ok(Self { file, path, length, limit })
+        Ok(Self { file, path, length, limit, is_within_line: false })
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -144,6 +155,7 @@ impl LogFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_all(bytes)?;
         self.length += bytes.len() as u64;
+        self.is_within_line = !bytes.ends_with(b"\n");
         Ok(())
     }
 }

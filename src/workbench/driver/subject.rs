@@ -94,7 +94,10 @@ impl Subject<'_> {
         let ending = match interrupt::signal() {
             None => driven.expect("only a signal prevents the start")?,
             // The signal can also have ended a node, or its start.
-            Some(signal) => Ending { cut_short: Some(interrupted(signal)), ..Ending::default() },
+            Some(signal) => {
+                let metrics = driven.and_then(Result::ok).map(|ending| ending.metrics).unwrap_or_default();
+                Ending { cut_short: Some(interrupted(signal)), metrics, ..Ending::default() }
+            }
         };
         if ending.cut_short.is_some() {
             world.abandon();

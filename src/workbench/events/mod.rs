@@ -9,6 +9,7 @@ pub(crate) mod excerpt;
 pub(crate) mod files;
 #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands read messages"))]
 pub(crate) mod log;
+pub(crate) mod metrics;
 pub(crate) mod moment;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod reconstruct;

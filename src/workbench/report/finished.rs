@@ -2,6 +2,7 @@
 
 use crate::workbench::checker::Verdict;
 use crate::workbench::events::calls::Calls;
+use crate::workbench::events::metrics::NodeMetrics;
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
@@ -24,14 +25,25 @@ pub struct Report<'a> {
     pub hints: &'a [String],
     /// The last lines that the failed node wrote to stderr.
     pub last_words: &'a [String],
+    /// The final metrics of the nodes that printed them.
+    pub metrics: &'a [NodeMetrics],
     /// The command that runs this test again.
     pub command: Option<&'a str>,
 }
 
 impl<'a> Report<'a> {
-    /// Creates the report of a complete test, without hints, stderr and command.
+    /// Creates the report of a complete test, without hints, stderr, metrics and command.
     pub const fn new(world: &'a World, results: &'a Results, program: &'a str) -> Self {
-        Self { world, results, program, cut_short: None, hints: &[], last_words: &[], command: None }
+        Self {
+            world,
+            results,
+            program,
+            cut_short: None,
+            hints: &[],
+            last_words: &[],
+            metrics: &[],
+            command: None,
+        }
     }
 
     /// The verdict's reasons and notes, the most severe first.

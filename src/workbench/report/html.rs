@@ -69,6 +69,35 @@ pub(crate) fn output_lines(lines: &[String]) -> Markup {
     }
 }
 
+pub(super) fn headings(texts: &[&str]) -> Markup {
+    html! {
+        @for text in texts {
+            th { (text) }
+        }
+    }
+}
+
+/// A table of the class `of-{subject}`. The first cell of each row is its heading.
+pub(super) fn rows_table(subject: &str, headings: &Markup, rows: &[Vec<String>]) -> Markup {
+    html! {
+        div.wide {
+            table class={ "of-" (subject) } {
+                thead { tr { (headings) } }
+                tbody {
+                    @for row in rows {
+                        tr {
+                            th { (printable(&row[0])) }
+                            @for cell in &row[1..] {
+                                td class=[(cell == "0").then_some("none")] { (printable(cell)) }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
 /// A picture with its caption and a link to its file.
 pub(super) fn figure(picture: &Picture) -> Markup {
     html! {

@@ -4,10 +4,10 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
 use super::header::{header, leads_with_picture, verdict_label};
-use super::html::{figure, head, list_link, version_note};
+use super::html::{figure, head, headings, list_link, rows_table, version_note};
 use super::outcome::Outcome;
 use super::pictures::Pictures;
-use super::timeline;
+use super::{metrics, timeline};
 use crate::time::Duration;
 use crate::workbench::checker::Quantiles;
 use crate::workbench::checker::stats::{Availability, Counts, Stats};
@@ -48,6 +48,7 @@ pub(super) fn page(
     if !report.world.is_recorded() {
         sections.extend([
             ("Messages", messages(report, pictures.messages.as_ref())),
+            ("Metrics", metrics::section(report.metrics)),
             ("Settings", settings(report)),
             ("Files", files(report.world, logs)),
         ]);
@@ -295,33 +296,11 @@ fn file_list(files: &[(&str, &str)], logs: &[String]) -> Markup {
     }
 }
 
-fn headings(texts: &[&str]) -> Markup {
-    html! {
-        @for text in texts {
-            th { (text) }
-        }
-    }
-}
-
-/// A table with its title. The first cell of each row is its heading.
+/// A table with its title.
 fn table(title: &str, headings: &Markup, rows: &[Vec<String>]) -> Markup {
     html! {
         h2 { (title) }
-        div.wide {
-            table class={ "of-" (title) } {
-                thead { tr { (headings) } }
-                tbody {
-                    @for row in rows {
-                        tr {
-                            th { (printable(&row[0])) }
-                            @for cell in &row[1..] {
-                                td class=[(cell == "0").then_some("none")] { (printable(cell)) }
-                            }
-                        }
-                    }
-                }
-            }
-        }
+        (rows_table(title, headings, rows))
     }
 }
 

@@ -6,5 +6,6 @@ mod maelstrom;
 mod own_nodes;
 mod own_workbench;
 mod resources;
+mod shutdown;
 mod stalls;
 pub mod workbench;

@@ -53,7 +53,7 @@ fn a_test_writes_a_report() {
         "the journal also has three inits and their responses"
     );
     let log = fs::read_to_string(latest.join("node-logs/n2.log")).unwrap();
-    assert_eq!(log, "", "a node is killed before it logs its counters");
+    assert!(log.starts_with("(the test has ended") && log.contains("service_us"), "{log}");
 }
 
 #[test]

@@ -360,6 +360,7 @@ impl<'a> Runner<'a> {
             cut_short: ending.cut_short.as_deref(),
             hints: &ending.hints,
             last_words: &ending.last_words,
+            metrics: &ending.metrics,
             command: Some(&command),
             ..Report::new(&world, &results, &description)
         };

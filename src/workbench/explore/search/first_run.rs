@@ -1,7 +1,6 @@
 //! Finds out what the nodes do: whether they write files, send messages to peers, or call services.
 
-use std::path::Path;
-use std::{fs, io};
+use std::io;
 
 use super::runner::{ProcessOutput, Run, Runner, Start};
 use crate::time::Duration;
@@ -55,7 +54,7 @@ pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<Firs
             return Ok(FirstRun::default());
         }
         let output = output.complete()?;
-        (if has_files(&output.data()) { DataFolder::Used } else { DataFolder::Empty }, Some(output))
+        (if output.has_files() { DataFolder::Used } else { DataFolder::Empty }, Some(output))
     } else {
         runner.drive(&mut world, Start::New);
         (DataFolder::Unchecked, None)
@@ -129,10 +128,4 @@ pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
         transactions: fixed.transactions.clone(),
         ..default
     }
-}
-
-/// Whether there is a file in a folder or below it.
-fn has_files(folder: &Path) -> bool {
-    let mut entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.any(|entry| entry.file_type().is_ok_and(|kind| !kind.is_dir() || has_files(&entry.path())))
 }

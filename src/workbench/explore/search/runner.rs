@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::starts::{REACHES_MACHINE, Sharing};
-use crate::workbench::driver::processes::{Ending, interrupted};
+use crate::workbench::driver::processes::{Ending, has_files, interrupted};
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::driver::traced::Originals;
 use crate::workbench::environment::settings::Settings;
@@ -326,7 +326,7 @@ impl Run {
         let cut_short = self.interruption.as_deref();
         let report = Report { cut_short, ..Report::new(&self.world, &self.results, program) };
         let Some(ProcessOutput { ending, .. }) = &self.output else { return report };
-        Report { hints: &ending.hints, last_words: &ending.last_words, ..report }
+        Report { hints: &ending.hints, last_words: &ending.last_words, metrics: &ending.metrics, ..report }
     }
 
     /// Copies the stderr of each process into an existing folder.
@@ -349,9 +349,9 @@ impl ProcessOutput {
         self.ending.cut_short.take().map_or(Ok(self), |reason| Err(io::Error::other(reason)))
     }
 
-    /// The folder that contains the data folders of the nodes.
-    pub(super) fn data(&self) -> PathBuf {
-        self.folder.data()
+    /// Whether the nodes have written to their data folders during the test.
+    pub(super) fn has_files(&self) -> bool {
+        self.ending.had_files.unwrap_or_else(|| has_files(&self.folder.data()))
     }
 }
 

@@ -1,0 +1,87 @@
+//! The end of a test in real time: SIGTERM, the final metrics of the nodes, and SIGKILL.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::support::{self, folder, run_in};
+
+const TEST: &str = "test -w echo --node-count 2 --time-limit 1 --rate 20";
+const NOTE: &str = "(the test has ended";
+
+/// Returns a folder with `node.py`, an echo node that runs these statements after SIGTERM.
+fn with_handler(name: &str, statements: &[&str]) -> Option<PathBuf> {
+    let handler = format!(
+        "import json, os, signal, sys\ndef end(*_):\n    {}\nsignal.signal(signal.SIGTERM, end)",
+        statements.join("\n    ")
+    );
+    let text = include_str!("../../nodes/echo.py").replace("import json, sys", &handler);
+    let folder = folder(name);
+    support::python(&folder.join("node.py"), &text).map(|()| folder)
+}
+
+fn read(folder: &Path, file: &str) -> String {
+    fs::read_to_string(folder.join("store/latest").join(file)).unwrap()
+}
+
+#[test]
+fn the_page_shows_the_final_metrics() {
+    let folder = folder("metrics");
+    run_in(
+        &folder,
+        "test -w g-counter --node g-counter-over-seq-kv --node-count 2 --time-limit 2 --rate 20",
+        0,
+    );
+    let page = read(&folder, "index.html");
+    for part in ["Metrics of the nodes", "<th>n0: read</th>", "<th>n1 to seq-kv</th>", "<th>retries</th>"] {
+        assert!(page.contains(part), "{part}");
+    }
+}
+
+#[test]
+fn a_node_in_any_language_can_print_metrics() {
+    let statements = [
+        "times = {'count': 0, 'p50': 0, 'p99': 0, 'max': 0, 'timeouts': 4321, 'errors': 0}",
+        "calls = {'all': times, 'by_peer': {'<b>': times}}",
+        "line = {'node': message['dest'], 'service_us': {'all': times}, 'round_trip_us': calls}",
+        "print(json.dumps(line), file=sys.stderr, flush=True)",
+    ];
+    let Some(folder) = with_handler("language", &statements) else { return };
+    run_in(&folder, &format!("{TEST} --bin ./node.py"), 0);
+    let page = read(&folder, "index.html");
+    assert!(page.contains("<th>n1 to &lt;b&gt;</th>") && page.contains("<td>4,321</td>"));
+}
+
+#[test]
+fn output_and_a_crash_after_sigterm_do_not_affect_the_results() {
+    let statements = [
+        "os.write(1, b'late line\\n')",
+        "os.write(2, b'late line\\nWARNING: DATA RACE\\n')",
+        "raise KeyboardInterrupt('late line')",
+    ];
+    let Some(folder) = with_handler("crash", &statements) else { return };
+    let output = run_in(&folder, &format!("{TEST} --strict --bin ./node.py"), 0);
+    assert!(!output.contains("late line"), "{output}");
+    for file in ["results.json", "events.jsonl", "index.html"] {
+        assert!(!read(&folder, file).contains("late line"), "{file}");
+    }
+    assert!(!read(&folder, "index.html").contains("Metrics of the nodes"));
+    let log = read(&folder, "node-logs/n0.log");
+    assert!(log.starts_with(NOTE) && log.contains("late line"), "{log}");
+}
+
+#[test]
+fn a_node_that_writes_forever_after_sigterm_is_killed() {
+    let Some(folder) = with_handler("forever", &["while True: os.write(2, b'x' * 60_000)"]) else { return };
+    run_in(&folder, &format!("{TEST} --bin ./node.py"), 0);
+    let log = read(&folder, "node-logs/n0.log");
+    assert!(log.starts_with(NOTE) && log.len() < (1 << 20) + 100, "{} bytes", log.len());
+}
+
+#[test]
+fn a_file_that_is_written_after_sigterm_adds_no_kills_to_a_search() {
+    let statements = ["open(os.environ['MESSENGER_DATA'] + '/state', 'w').close()", "os._exit(0)"];
+    let Some(folder) = with_handler("file", &statements) else { return };
+    let search = "explore -w echo --real-time --node-count 2 --time-limit 1 --seeds 1 --bin ./node.py";
+    let output = run_in(&folder, search, 0);
+    assert!(output.contains("not tried: kills and restarts"), "{output}");
+}
