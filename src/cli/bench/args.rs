@@ -11,10 +11,14 @@ use crate::args::{seconds, size, whole_number};
 use crate::cli::job::options::{OneOf, program};
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::StoreArgs;
-use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
+use crate::workbench::bench::{ECHO_SIZES, Load, MaxSlowdown, Mix, Settings};
+use crate::workbench::environment::settings::Topology;
 
 /// Maximum uses of `--against`. The chart has a colour for each program.
 const AGAINST_MAX: usize = 9;
+
+/// Maximum number of nodes. One thread routes all their messages.
+const NODES_MAX: usize = 100;
 
 /// Maximum number of loads. Each has a histogram for each program.
 const LOADS_MAX: usize = 32;
@@ -29,9 +33,18 @@ pub(crate) struct BenchArgs {
     /// Workload of the requests
     #[arg(short, long, value_name = "NAME", default_value = "echo", value_parser = mixes())]
     workload: Mix,
+    /// Number of nodes; Messenger routes their messages without delay
+    #[arg(long, value_name = "COUNT", default_value = "1", value_parser = whole_number::<usize>(1..=NODES_MAX))]
+    node_count: usize,
     /// Another node to measure in turns: a program, or a command in quotes; repeatable
     #[arg(long, value_name = "PROGRAM", value_parser = command_line)]
     pub(super) against: Vec<CommandLine>,
+    /// Fail if the node needs this much more CPU time than a node of --against
+    ///
+    /// While the 95 % interval includes the limit, the measurement is repeated, up to five times --time-limit for each program.
+    /// The default load is a flood.
+    #[arg(long, value_name = "PERCENT", requires = "against", value_parser = max_slowdown)]
+    pub(super) max_slowdown: Option<MaxSlowdown>,
     /// Send as many requests as the node can handle
     #[arg(long, help_heading = "Loads")]
     flood: bool,
@@ -47,10 +60,10 @@ pub(crate) struct BenchArgs {
     /// Time for all loads and rounds of one program
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = positive_seconds)]
     time_limit: Duration,
-    /// Number of turns of each program, each with a new process [default: 1, with --against 3]
+    /// Number of turns of each program, each with new processes [default: 1; with --against 20, or 10 for a cluster]
     #[arg(long, value_name = "COUNT", value_parser = whole_number::<u32>(1..=1000))]
     rounds: Option<u32>,
-    /// Time after which the response to the oldest pending request is missing
+    /// Time after which the response to the oldest pending request is missing, and a busy cluster has a backlog
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = positive_seconds)]
     timeout: Duration,
     /// Profile each node with Linux perf, and draw its flamegraph
@@ -75,10 +88,12 @@ Examples:
   messenger bench
   messenger bench -w broadcast --bin ./node.py
   messenger bench --bin ./node --against 'python3 node.py' --flood
+  messenger bench --bin ./new --against ./old --max-slowdown 5
+  messenger bench -w broadcast --bin ./node --node-count 3 --flood
   messenger bench --bin ./node --rate 1000,10000 --json
   messenger bench --bin ./node --flood --flamegraph
 
-Exit status: 0 with figures, 1 after a wrong or missing response, 254 for invalid arguments, 255 for other errors.";
+Exit status: 0 with figures, 1 after a wrong or missing response or beyond --max-slowdown, 2 if that is unclear, 254 for invalid arguments, 255 for other errors.";
 
 #[derive(Clone)]
 pub(super) struct CommandLine {
@@ -97,6 +112,11 @@ impl BenchArgs {
                  such as Instruments on macOS",
             ));
         }
+        if self.max_slowdown.is_some() && !cfg!(target_os = "linux") {
+            return Err(invalid(
+                "--max-slowdown: only Linux supports it, because it needs the CPU time of the nodes",
+            ));
+        }
         let others = self.against.len();
         if others > AGAINST_MAX {
             return Err(invalid(format!(
@@ -104,19 +124,28 @@ impl BenchArgs {
             )));
         }
 
+        let count = self.node_count;
+        let default_rounds = match (others, count) {
+            (0, _) => 1,
+            (_, 1) => 20,
+            _ => 10,
+        };
         Ok(Settings {
             mix: self.workload,
             rpcs: self.workload.workload().rpcs(),
             echo_size: self.size.unwrap_or(*ECHO_SIZES.start()),
+            neighbours: (0..count).map(|node| Topology::default().neighbours(node, count)).collect(),
             loads: self.loads()?,
             time_limit: self.time_limit,
-            rounds: self.rounds.unwrap_or(if others == 0 { 1 } else { 3 }),
+            rounds: self.rounds.unwrap_or(default_rounds),
             timeout: self.timeout,
         })
     }
 
     fn loads(&self) -> io::Result<Vec<Load>> {
-        let flood = self.flood.then_some(Load::Flood);
+        // The default rates differ between programs.
+        let needs_flood = self.max_slowdown.is_some() && self.concurrency.is_empty() && self.rate.is_empty();
+        let flood = (self.flood || needs_flood).then_some(Load::Flood);
         let loads = [flood.as_slice(), &self.concurrency, &self.rate].concat();
         if loads.len() > LOADS_MAX {
             return Err(invalid(format!(
@@ -153,6 +182,13 @@ fn rate(text: &str) -> Result<Load, &'static str> {
         Ok(rate @ 0.1..=1e8) => Ok(Load::Open { rate }),
         _ if text == "max" => Ok(Load::Flood),
         _ => Err("expected requests per second from 0.1 to 100000000, or max"),
+    }
+}
+
+fn max_slowdown(text: &str) -> Result<MaxSlowdown, &'static str> {
+    match text.strip_suffix('%').unwrap_or(text).trim_end().parse() {
+        Ok(percent @ 0.0..=1e4) => Ok(MaxSlowdown { percent }),
+        _ => Err("expected a percentage from 0 to 10000"),
     }
 }
 

@@ -70,15 +70,15 @@ fn has_only_own_files(report: &Path) -> bool {
     let page = String::from_utf8_lossy(&page);
     entries(report).all(|entry| match file_name(&entry) {
         Some(name) if OWN_FILES.contains(&&*name) => true,
-        Some(name) => is_flamegraph(&page, &name) || is_picture_of(&page, &entry.path()),
+        Some(name) => is_of_benchmark(&page, &name) || is_picture_of(&page, &entry.path()),
         None if entry.file_name() == "node-logs" => has_only_logs(&entry),
         None if entry.file_name() == FIRST_RUN => is_folder(&entry) && has_only_own_files(&entry.path()),
         None => entry.file_name() == DATA && is_folder(&entry),
     })
 }
 
-fn is_flamegraph(page: &str, name: &str) -> bool {
-    name.starts_with("flamegraph") && page.contains(&format!("\"{name}\""))
+fn is_of_benchmark(page: &str, name: &str) -> bool {
+    (name.starts_with("flamegraph") || name.starts_with("latency-")) && page.contains(&format!("\"{name}\""))
 }
 
 /// The names of pictures vary, but a whole page has the text of each. If a full disk has cut the page, a picture is known by

@@ -5,7 +5,6 @@ use std::time::Duration;
 use std::{fs, io, process};
 
 use super::settings::{Candidate, NoObserver, Settings};
-use super::traffic::{ECHO_SIZES, Mix};
 use super::{rounds, text};
 use crate::workbench::driver::program::Program;
 use crate::workbench::workload::{Field, Rpc, Shape};
@@ -21,15 +20,7 @@ const COLUMNS: usize = 80;
 /// # Errors
 /// If the node cannot be started, or a response is wrong or missing.
 pub fn measure_echo(name: &str, node: &Path, time_limit: Duration) -> io::Result<String> {
-    let settings = Settings {
-        mix: Mix::Echo,
-        rpcs: vec![&ECHO],
-        echo_size: *ECHO_SIZES.start(),
-        loads: Vec::new(),
-        time_limit,
-        rounds: 1,
-        timeout: TIMEOUT,
-    };
+    let settings = Settings::of_echo(&ECHO, time_limit, TIMEOUT);
     let folder = node.with_file_name(format!("bench-{}", process::id()));
     let program = Program {
         path: node.to_owned(),
@@ -40,7 +31,7 @@ pub fn measure_echo(name: &str, node: &Path, time_limit: Duration) -> io::Result
     };
 
     let candidate = Candidate { name: name.to_owned(), program, flamegraph: None };
-    let outcome = rounds::run(&[candidate], &settings, &NoObserver);
+    let outcome = rounds::run(&[candidate], &settings, &NoObserver, |_| false);
     // The text of a failure has the last lines of the log.
     let _ = fs::remove_dir_all(folder);
 

@@ -9,8 +9,9 @@ use crate::wire::error::ErrorCode;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error(transparent)]
-    Node(#[from] NodeError),
+    /// The error of the node with this index.
+    #[error("{1}")]
+    Node(usize, NodeError),
     /// An error of the operating system, or an interrupt.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -34,6 +35,8 @@ pub(crate) enum NodeError {
     Missing { kind: &'static str, msg_id: u64, timeout: Duration },
     #[error("no request succeeded within {timeout:?}: the last response was error {code:?}")]
     NoSuccess { code: ErrorCode, timeout: Duration },
+    #[error("the nodes have too much unread input: the limit is {limit} bytes")]
+    Overflow { limit: usize },
     #[error("the node exited ({0}); a node must run until it is killed")]
     Exited(ExitStatus),
     #[error("the node closed its stdout; a node must run until it is killed")]
@@ -43,12 +46,12 @@ pub(crate) enum NodeError {
 /// What is wrong with one message of a node.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MessageError {
-    #[error("wrong src: expected n0")]
-    WrongSource,
-    #[error("unknown dest: expected a client, a service or n0, which is the only node")]
-    UnknownDestination,
+    #[error("wrong src: expected n{node}")]
+    WrongSource { node: usize },
+    #[error("unknown dest: expected a client, a service or a node; --node-count is {node_count}")]
+    UnknownDestination { node_count: usize },
     #[error("wrong dest: expected {expected}, which sent the request")]
-    WrongClient { expected: &'static str },
+    WrongClient { expected: String },
     #[error("wrong in_reply_to: expected the msg_id of a request")]
     UnknownRequest,
     #[error("duplicate response: expected one response to each request")]
@@ -71,7 +74,8 @@ pub(crate) enum MessageError {
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub program: String,
-    pub error: NodeError,
+    /// The error, after the name of the node if there are several.
+    pub explanation: String,
     /// The last lines of the node's stderr.
     pub stderr: Vec<String>,
 }

@@ -2,9 +2,9 @@
 //!
 //! # Notes about the driver
 //!
-//! The driver *was the limit* if it used over 90 % of a core, or over 10 % and more than the node. It is often that busy in
+//! The driver *was the limit* if it used over 90 % of a core, or over 10 % and more than each node. It is often that busy in
 //! an open loop, so there the throughput must also be below 90 % of the rate, or below 99 % if requests were late. At any
-//! throughput, it was the limit if it used over 90 % of a core and more than the node, and sent most requests over 1 ms late.
+//! throughput, it was the limit if it used over 90 % of a core and more than each node, and sent most requests over 1 ms late.
 //!
 //! The machine *was busy* if over 1 % of the requests of an open loop were over 1 ms late, although the node could accept
 //! them and the driver was not the limit.
@@ -46,6 +46,35 @@ pub(crate) struct LoadFigures {
     pub machine_busy: bool,
     /// Whether the driver held requests back, because the pending ones competed for one key of a service.
     pub throttled: bool,
+    /// `None` for a single node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<ClusterFigures>,
+    #[cfg(feature = "cli")]
+    #[serde(skip)]
+    pub rounds: Vec<Round>,
+    #[cfg(feature = "cli")]
+    #[serde(skip)]
+    pub latency_nanos: Histogram<u64>,
+}
+
+/// The work of a cluster for each operation of any client. The figures are medians over the rounds.
+#[derive(Serialize)]
+pub(crate) struct ClusterFigures {
+    /// Messages between nodes.
+    pub messages_per_operation: f64,
+    pub nodes: Vec<NodeFigures>,
+    /// The longest time after the load until the cluster was quiet, or was stopped.
+    pub quiet_after_us: f64,
+    /// Whether the cluster was stopped before it was quiet.
+    pub backlog: bool,
+}
+
+#[derive(Serialize)]
+pub(crate) struct NodeFigures {
+    pub node: String,
+    /// The messages that the node sent to other nodes.
+    pub messages_per_operation: f64,
+    pub cpu_us_per_operation: Option<f64>,
 }
 
 /// The result of profiling one program.
@@ -53,6 +82,11 @@ pub(crate) struct LoadFigures {
 pub(crate) struct Flamegraph {
     /// The name of the picture in the folder of the report. `None` without samples.
     pub file: Option<String>,
+    /// The name of the file with its folded stacks.
+    pub folded_file: Option<String>,
+    /// For a program of `--against`: the name of the picture that compares the first program with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub differential_file: Option<String>,
     pub samples: usize,
     /// What the picture lacks, and the remedies.
     pub notes: Vec<String>,
@@ -91,6 +125,15 @@ impl ProgramFigures {
             flamegraph: None,
         }
     }
+
+    /// The word for a request of a client with its response. In a cluster, nodes also send messages to each other.
+    pub(super) fn unit(&self) -> &'static str {
+        if self.loads.iter().any(|figures| figures.cluster.is_some()) { "operation" } else { "message" }
+    }
+
+    pub(super) fn responses(&self) -> u64 {
+        self.loads.iter().map(|figures| figures.responses).sum()
+    }
 }
 
 impl LoadFigures {
@@ -99,7 +142,7 @@ impl LoadFigures {
         let rounds = || measurement.rounds.iter();
         let responses = rounds().map(|round| round.responses).sum();
         let throughput = Spread::new(rounds().map(Round::throughput).collect());
-        let node_cpu = rounds().map(|round| Some(round.micros_per_response(round.node_cpu?)));
+        let node_cpu = rounds().map(Round::cpu_micros);
         let driver_cpu = rounds().map(|round| round.micros_per_response(round.driver_cpu));
 
         let below_rate = load.rate().is_some_and(|rate| throughput.median < 0.9 * rate);
@@ -126,19 +169,54 @@ impl LoadFigures {
             driver_limited: is_too_slow || is_late || is_overloaded,
             machine_busy: is_late && !is_overloaded && (keeps_rate || !is_busy),
             throttled: measurement.is_throttled,
+            cluster: ClusterFigures::new(measurement),
+            #[cfg(feature = "cli")]
+            rounds: measurement.rounds.clone(),
+            #[cfg(feature = "cli")]
+            latency_nanos: measurement.latency_nanos.clone(),
         }
+    }
+
+    pub(super) fn has_backlog(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.backlog)
     }
 }
 
-/// Whether the driver used a whole core, or a part of a shared core and more than the node.
-fn is_driver_busy(round: &Round) -> bool {
-    let is_slower = round.node_cpu.is_some_and(|node_cpu| round.driver_cpu > node_cpu);
-    uses_whole_core(round) || (is_slower && round.driver_utilisation() > 0.1)
+impl ClusterFigures {
+    fn new(measurement: &Measurement) -> Option<Self> {
+        let rounds = || measurement.rounds.iter();
+        let median = |values: Vec<f64>| Spread::new(values).median;
+        let node = |node: usize| {
+            let cpu = rounds().map(|round| Some(round.micros_per_response(*round.node_cpu.get(node)?)));
+            NodeFigures {
+                node: format!("n{node}"),
+                messages_per_operation: median(
+                    rounds().map(|round| round.per_response(round.sent[node])).collect(),
+                ),
+                cpu_us_per_operation: cpu.collect::<Option<_>>().map(median),
+            }
+        };
+
+        let node_count = measurement.rounds[0].sent.len();
+        (node_count > 0).then(|| Self {
+            messages_per_operation: median(
+                rounds().map(|round| round.per_response(round.sent.iter().sum())).collect(),
+            ),
+            nodes: (0..node_count).map(node).collect(),
+            quiet_after_us: measurement.quiet_after.as_secs_f64() * 1e6,
+            backlog: measurement.has_backlog,
+        })
+    }
 }
 
-/// Whether the driver used a whole core, and the node less.
+/// Whether the driver used a whole core, or a part of a shared core and more than each node.
+fn is_driver_busy(round: &Round) -> bool {
+    uses_whole_core(round) || (round.is_driver_slowest() == Some(true) && round.driver_utilisation() > 0.1)
+}
+
+/// Whether the driver used a whole core, and each node less.
 fn is_driver_saturated(round: &Round) -> bool {
-    uses_whole_core(round) && round.node_cpu.is_none_or(|node_cpu| round.driver_cpu > node_cpu)
+    uses_whole_core(round) && round.is_driver_slowest() != Some(false)
 }
 
 fn uses_whole_core(round: &Round) -> bool {
@@ -173,8 +251,9 @@ mod tests {
         let round = Round {
             responses: 1000,
             elapsed: Duration::from_secs(1),
-            node_cpu: Some(Duration::from_millis(node_millis)),
+            node_cpu: vec![Duration::from_millis(node_millis)],
             driver_cpu: Duration::from_millis(driver_millis),
+            ..Round::default()
         };
         Measurement { rounds: vec![round], late, ..Measurement::new(load) }
     }
@@ -210,6 +289,15 @@ mod tests {
         assert!(is_limited(Load::Flood, 400, 600, 0));
         assert!(!is_limited(Load::Flood, 1000, 600, 0));
         assert!(!is_limited(Load::Flood, 1, 2, 0));
+    }
+
+    #[test]
+    fn the_router_is_compared_with_the_busiest_node() {
+        for (busiest_millis, is_limit) in [(500, true), (700, false)] {
+            let mut measurement = measurement(Load::Flood, busiest_millis, 600, 0);
+            measurement.rounds[0].node_cpu.push(Duration::from_millis(400));
+            assert_eq!(LoadFigures::new(&measurement).driver_limited, is_limit);
+        }
     }
 
     #[test]

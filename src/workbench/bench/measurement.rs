@@ -1,5 +1,6 @@
 //! The counters of one load.
 
+use std::ops::AddAssign;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -32,19 +33,30 @@ pub(super) struct Measurement {
     /// If a flood is sent in bursts: the responses per second that the driver can handle without them.
     pub rate_without_bursts: Option<f64>,
     pub peak_bytes: Option<u64>,
+    /// The longest time after a load until the cluster was quiet.
+    pub quiet_after: Duration,
+    /// Whether a cluster was stopped before it was quiet.
+    pub has_backlog: bool,
+    /// The latencies of the finished rounds.
     pub latency_nanos: Histogram<u64>,
+    pub current_latency_nanos: Histogram<u64>,
 }
 
-#[derive(Clone, Copy, Default)]
-pub(super) struct Round {
+#[derive(Clone, Default)]
+pub(crate) struct Round {
     pub responses: u64,
     pub elapsed: Duration,
-    pub node_cpu: Option<Duration>,
+    /// The CPU time of each node. Empty if the system cannot measure it.
+    pub node_cpu: Vec<Duration>,
     pub driver_cpu: Duration,
+    /// For each node of a cluster, its messages to other nodes. Empty for a single node.
+    pub sent: Vec<u64>,
+    pub median_latency: Duration,
 }
 
 impl Measurement {
     pub(super) fn new(load: Load) -> Self {
+        let histogram = || Histogram::new_with_max(LATENCY_NANOS_MAX, 3).expect("the bounds are valid");
         Self {
             load,
             rounds: Vec::new(),
@@ -57,7 +69,10 @@ impl Measurement {
             stderr_lines: 0,
             rate_without_bursts: None,
             peak_bytes: None,
-            latency_nanos: Histogram::new_with_max(LATENCY_NANOS_MAX, 3).expect("the bounds are valid"),
+            quiet_after: Duration::ZERO,
+            has_backlog: false,
+            latency_nanos: histogram(),
+            current_latency_nanos: histogram(),
         }
     }
 
@@ -74,12 +89,15 @@ impl Measurement {
     }
 
     pub(super) fn finish_round(&mut self) {
+        self.current.median_latency = Duration::from_nanos(self.current_latency_nanos.value_at_quantile(0.5));
+        self.latency_nanos += &self.current_latency_nanos;
+        self.current_latency_nanos.reset();
         self.rounds.push(std::mem::take(&mut self.current));
     }
 
     fn record_latency(&mut self, latency: Duration, count: u64) {
         let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-        self.latency_nanos.saturating_record_n(nanos, count);
+        self.current_latency_nanos.saturating_record_n(nanos, count);
     }
 }
 
@@ -98,6 +116,31 @@ impl Round {
     pub(super) fn micros_per_response(&self, time: Duration) -> f64 {
         time.as_secs_f64() * 1e6 / self.responses as f64
     }
+
+    pub(super) fn per_response(&self, count: u64) -> f64 {
+        count as f64 / self.responses as f64
+    }
+
+    /// Returns the microseconds of CPU time of all nodes for one response.
+    pub(super) fn cpu_micros(&self) -> Option<f64> {
+        (!self.node_cpu.is_empty()).then(|| self.micros_per_response(self.node_cpu.iter().sum()))
+    }
+
+    /// Whether the driver used more CPU time than each node.
+    pub(super) fn is_driver_slowest(&self) -> Option<bool> {
+        self.node_cpu.iter().max().map(|&busiest| self.driver_cpu > busiest)
+    }
+}
+
+/// Adds a figure of each node to its total. The totals are empty at first.
+pub(super) fn add_each<T: AddAssign + Copy + Default>(
+    totals: &mut Vec<T>,
+    figures: impl ExactSizeIterator<Item = T>,
+) {
+    totals.resize(totals.len().max(figures.len()), T::default());
+    for (total, figure) in totals.iter_mut().zip(figures) {
+        *total += figure;
+    }
 }
 
 #[cfg(test)]
@@ -108,6 +151,7 @@ mod tests {
     fn a_latency_above_the_limit_is_recorded_as_the_limit() {
         let mut measurement = Measurement::new(Load::Flood);
         measurement.record_unfinished(Duration::MAX, 1);
+        measurement.finish_round();
         let histogram = measurement.latency_nanos;
         assert!(histogram.equivalent(histogram.max(), LATENCY_NANOS_MAX));
     }

@@ -1,7 +1,7 @@
-//! Measures the throughput, CPU time, memory and latency of one node over its pipes.
+//! Measures the throughput, CPU time, memory and latency of a node or a cluster over its pipes.
 //!
-//! `rounds` gives each program its turns. In a turn, a `session` connects one `process` to the `network`, which has the
-//! `clients` and the services. The `pacer` decides when a request is due, and `traffic` decides what it contains.
+//! `rounds` gives each program its turns. In a turn, a `session` connects each node's `process` to the `network`, which
+//! has the `clients` and the services. The `pacer` decides when a request is due, and `traffic` decides what it contains.
 //!
 //! Each response is checked when it arrives or after its `burst`, and only its latency is kept. So memory does not grow with time.
 //!
@@ -9,6 +9,8 @@
 
 mod burst;
 mod clients;
+#[cfg(feature = "cli")]
+mod comparison;
 #[cfg(feature = "internals")]
 pub(crate) mod echo;
 mod error;
@@ -26,18 +28,21 @@ mod report;
 mod rounds;
 mod session;
 mod settings;
+#[cfg(feature = "cli")]
+mod slowdown;
 mod table;
 mod text;
 mod traffic;
 mod usage;
 #[cfg(feature = "cli")]
 mod workloads;
+mod written;
 
 #[cfg(feature = "cli")]
 pub(crate) use self::{
     flamegraph::missing_symbols,
     report::Report,
-    rounds::run,
     settings::{Candidate, Load, Observer, Settings},
+    slowdown::MaxSlowdown,
     traffic::{ECHO_SIZES, Mix},
 };

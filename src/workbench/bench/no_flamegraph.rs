@@ -3,21 +3,20 @@
 use std::convert::Infallible;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
 
 use super::figures::Flamegraph;
-use super::settings::{Candidate, Observer};
+use super::settings::{Candidate, Observer, Settings};
 use crate::workbench::driver::running::Running;
 
 /// A profiler that cannot be started.
 pub(super) struct Profiler<'a>(&'a Infallible);
 
 impl Profiler<'_> {
-    pub(super) fn start(_: &Candidate, _: &Path, _: Duration, _: &dyn Observer) -> io::Result<Self> {
+    pub(super) fn start(_: &Candidate, _: &Path, _: &Settings, _: &dyn Observer) -> io::Result<Self> {
         Err(io::Error::new(io::ErrorKind::Unsupported, "a flamegraph needs the feature `cli`"))
     }
 
-    pub(super) fn spawn(&self) -> io::Result<Running> {
+    pub(super) fn spawn(&self, _: usize) -> io::Result<Running> {
         match *self.0 {}
     }
 

@@ -14,6 +14,10 @@ pub(super) struct Request {
     pub rpc: &'static Rpc,
     /// The time at which the request's latency starts.
     pub due: Duration,
+    /// The index of the receiver.
+    pub node: u16,
+    /// Whether its response shows that the node has all [written](super::written) values.
+    pub is_check: bool,
 }
 
 /// Pending requests by their consecutive `msg_id`s. Responses can arrive in any order.
@@ -28,7 +32,7 @@ pub(super) struct Pending {
 /// The pending request with the lowest `msg_id`.
 pub(super) struct Oldest {
     pub msg_id: u64,
-    pub rpc: &'static Rpc,
+    pub request: Request,
     /// The time at which it became the oldest. Its timeout starts here, so a long queue is not a missing response.
     pub since: Duration,
 }
@@ -53,8 +57,8 @@ impl Pending {
     }
 
     pub(super) fn oldest(&self) -> Option<Oldest> {
-        let request = self.iter().next()?;
-        Some(Oldest { msg_id: self.first_id, rpc: request.rpc, since: self.oldest_since })
+        let request = *self.iter().next()?;
+        Some(Oldest { msg_id: self.first_id, request, since: self.oldest_since })
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Request> {
@@ -113,7 +117,8 @@ mod tests {
         static PING: Rpc = Rpc::new("ping", "pong", "");
         let mut pending = Pending::new();
         for _ in 0..count {
-            pending.push(Request { rpc: &PING, due: Duration::ZERO }, Duration::ZERO);
+            pending
+                .push(Request { rpc: &PING, due: Duration::ZERO, node: 0, is_check: false }, Duration::ZERO);
         }
         pending
     }

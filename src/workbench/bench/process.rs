@@ -29,10 +29,14 @@ const LINE_MAX: usize = 16 << 20;
 
 /// A running node. Dropping it kills the node and its children.
 pub(super) struct Process<'a> {
+    /// The index of the node.
+    node: usize,
     running: Running,
     pids: Vec<Pid>,
     stdin: ChildStdin,
     stdout: ChildStdout,
+    /// Whether the last [`wait`] found output.
+    is_stdout_ready: bool,
     /// `None` after the node has closed it.
     stderr: Option<ChildStderr>,
     stderr_buffer: Vec<u8>,
@@ -45,8 +49,8 @@ pub(super) struct Process<'a> {
 }
 
 /// Starts a node as it runs outside a test.
-pub(super) fn spawn(program: &Program) -> io::Result<Running> {
-    let mut command = program.command(0)?;
+pub(super) fn spawn(program: &Program, node: usize) -> io::Result<Running> {
+    let mut command = program.command(node)?;
     // With these variables, nodes of this crate wait for the disk, and write the lines of `state!` and `agree!`.
     command.env_remove("MESSENGER_DATA").env_remove(WORKBENCH);
     command.env(IN_MEMORY, "1");
@@ -55,17 +59,19 @@ pub(super) fn spawn(program: &Program) -> io::Result<Running> {
 
 impl<'a> Process<'a> {
     /// Connects to the pipes of a process from [`spawn`].
-    pub(super) fn new(mut running: Running, log: &'a mut StderrLog) -> io::Result<Self> {
+    pub(super) fn new(node: usize, mut running: Running, log: &'a mut StderrLog) -> io::Result<Self> {
         let (stdin, stdout, stderr) = running.pipes().expect("the process was started with pipes");
         configure(&stdin)?;
         configure(&stdout)?;
         configure(&stderr)?;
 
         Ok(Self {
+            node,
             running,
             pids: Vec::new(),
             stdin,
             stdout,
+            is_stdout_ready: false,
             stderr: Some(stderr),
             stderr_buffer: vec![0; READ_SIZE],
             stderr_lines: 0,
@@ -108,68 +114,41 @@ impl<'a> Process<'a> {
         }
     }
 
-    /// Waits for output, or for room in stdin if `has_input`, and reads once. Returns the bytes read from stdout.
-    pub(super) fn read(&mut self, timeout: Duration, has_input: bool) -> Result<usize, Error> {
-        if !self.wait_for_stdout(timeout, has_input)? {
+    /// Reads once, if [`wait`] has found output. Returns the number of bytes.
+    pub(super) fn read(&mut self) -> Result<usize, Error> {
+        if !self.is_stdout_ready {
             return Ok(0);
         }
         let space = self.lines.space();
-        let count = read_stdout(&mut self.stdout, &mut self.running, space)?;
-        self.partial_line_bytes = partial_line_bytes(self.partial_line_bytes, &space[..count])?;
+        let count = read_stdout(self.node, &mut self.stdout, &mut self.running, space)?;
+        self.partial_line_bytes = partial_line_bytes(self.node, self.partial_line_bytes, &space[..count])?;
         self.lines.filled(count);
         Ok(count)
     }
 
     /// Like [`read`](Self::read), but only stores the bytes. They have to be passed to [`replay`](Self::replay) later.
-    pub(super) fn read_into(
-        &mut self,
-        space: &mut [u8],
-        timeout: Duration,
-        has_input: bool,
-    ) -> Result<usize, Error> {
-        if !self.wait_for_stdout(timeout, has_input)? {
+    pub(super) fn read_into(&mut self, space: &mut [u8]) -> Result<usize, Error> {
+        if !self.is_stdout_ready {
             return Ok(0);
         }
-        read_stdout(&mut self.stdout, &mut self.running, space)
+        read_stdout(self.node, &mut self.stdout, &mut self.running, space)
     }
 
     /// Takes some stored bytes as the last read. Returns the rest.
-    pub(super) fn replay<'b>(&mut self, bytes: &'b [u8]) -> Result<&'b [u8], NodeError> {
+    pub(super) fn replay<'b>(&mut self, bytes: &'b [u8]) -> Result<&'b [u8], Error> {
         let space = self.lines.space();
         let (taken, rest) = bytes.split_at(bytes.len().min(space.len()));
         space[..taken.len()].copy_from_slice(taken);
-        self.partial_line_bytes = partial_line_bytes(self.partial_line_bytes, taken)?;
+        self.partial_line_bytes = partial_line_bytes(self.node, self.partial_line_bytes, taken)?;
         self.lines.filled(taken.len());
         Ok(rest)
-    }
-
-    /// Waits until a pipe is ready, and reads stderr. Returns whether stdout is ready.
-    fn wait_for_stdout(&mut self, timeout: Duration, has_input: bool) -> io::Result<bool> {
-        let mut pipes = SmallVec::<[_; 3]>::new();
-        pipes.push(PollFd::new(&self.stdout, PollFlags::IN));
-        if let Some(stderr) = &self.stderr {
-            pipes.push(PollFd::new(stderr, PollFlags::IN));
-        }
-        if has_input {
-            pipes.push(PollFd::new(&self.stdin, PollFlags::OUT));
-        }
-        wait(&mut pipes, timeout)?;
-
-        let is_stdout_ready = !pipes[0].revents().is_empty();
-        let is_stderr_ready = self.stderr.is_some() && !pipes[1].revents().is_empty();
-        drop(pipes);
-
-        if is_stderr_ready {
-            self.read_stderr()?;
-        }
-        Ok(is_stdout_ready)
     }
 
     /// Passes the messages of the last read to `handle`, until the first error.
     pub(super) fn for_each_message(
         &mut self,
         mut handle: impl FnMut(&Envelope<'_>) -> Result<(), NodeError>,
-    ) -> Result<(), NodeError> {
+    ) -> Result<(), Error> {
         let mut result = Ok(());
         self.reader.read(&mut self.lines, |line| {
             let handled = match line {
@@ -179,7 +158,7 @@ impl<'a> Process<'a> {
                 Read::TooLong(_) => Err(NodeError::LineTooLong { limit: LINE_MAX }),
             };
             let Err(error) = handled else { return true };
-            result = Err(error);
+            result = Err(Error::Node(self.node, error));
             false
         });
         result
@@ -204,9 +183,50 @@ impl Drop for Process<'_> {
     }
 }
 
-fn read_stdout(stdout: &mut ChildStdout, running: &mut Running, space: &mut [u8]) -> Result<usize, Error> {
+/// Waits until a node has output, or room in its stdin if it `has_input`. Reads stderr.
+///
+/// mio would round the timeout up to a millisecond, which is too coarse for a schedule.
+pub(super) fn wait(
+    processes: &mut [Process<'_>],
+    timeout: Duration,
+    has_input: impl Fn(usize) -> bool,
+) -> io::Result<()> {
+    let mut pipes = SmallVec::<[_; 16]>::new();
+    pipes.extend(processes.iter().map(|process| PollFd::new(&process.stdout, PollFlags::IN)));
+    pipes.extend(
+        processes.iter().flat_map(|process| &process.stderr).map(|pipe| PollFd::new(pipe, PollFlags::IN)),
+    );
+    let writable = processes.iter().filter(|process| has_input(process.node));
+    pipes.extend(writable.map(|process| PollFd::new(&process.stdin, PollFlags::OUT)));
+
+    let timeout = Timespec::try_from(timeout).map_err(io::Error::other)?;
+    match poll(&mut pipes, Some(&timeout)) {
+        Ok(_) | Err(Errno::INTR) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let are_ready: SmallVec<[bool; 16]> = pipes.into_iter().map(|pipe| !pipe.revents().is_empty()).collect();
+
+    let (stdouts, stderrs) = are_ready.split_at(processes.len());
+    let mut stderrs = stderrs.iter();
+    for (process, &is_ready) in processes.iter_mut().zip(stdouts) {
+        process.is_stdout_ready = is_ready;
+        if process.stderr.is_some() && stderrs.next() == Some(&true) {
+            process.read_stderr()?;
+        }
+    }
+    Ok(())
+}
+
+fn read_stdout(
+    node: usize,
+    stdout: &mut ChildStdout,
+    running: &mut Running,
+    space: &mut [u8],
+) -> Result<usize, Error> {
     match stdout.read(space) {
-        Ok(0) => Err(running.wait_briefly()?.map_or(NodeError::ClosedStdout, NodeError::Exited).into()),
+        Ok(0) => {
+            Err(Error::Node(node, running.wait_briefly()?.map_or(NodeError::ClosedStdout, NodeError::Exited)))
+        }
         Ok(count) => Ok(count),
         Err(error) if is_transient(&error) => Ok(0),
         Err(error) => Err(error.into()),
@@ -214,9 +234,13 @@ fn read_stdout(stdout: &mut ChildStdout, running: &mut Running, space: &mut [u8]
 }
 
 /// Counts the bytes after the last newline. The line buffer reports a long line only at its end, which may never come.
-fn partial_line_bytes(before: usize, read: &[u8]) -> Result<usize, NodeError> {
+fn partial_line_bytes(node: usize, before: usize, read: &[u8]) -> Result<usize, Error> {
     let count = memchr::memrchr(b'\n', read).map_or(before + read.len(), |newline| read.len() - newline - 1);
-    if count > LINE_MAX { Err(NodeError::LineTooLong { limit: LINE_MAX }) } else { Ok(count) }
+    if count > LINE_MAX {
+        Err(Error::Node(node, NodeError::LineTooLong { limit: LINE_MAX }))
+    } else {
+        Ok(count)
+    }
 }
 
 /// Enlarges a pipe, and makes the driver's end of it non-blocking.
@@ -225,15 +249,6 @@ fn configure(pipe: &impl AsFd) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     let _ = rustix::pipe::fcntl_setpipe_size(pipe, PIPE_BYTES);
     Ok(rustix::io::ioctl_fionbio(pipe, true)?)
-}
-
-/// Waits until a pipe is ready. mio would round the timeout up to a millisecond, which is too coarse for a schedule.
-fn wait(pipes: &mut [PollFd<'_>], timeout: Duration) -> io::Result<()> {
-    let timeout = Timespec::try_from(timeout).map_err(io::Error::other)?;
-    match poll(pipes, Some(&timeout)) {
-        Ok(_) | Err(Errno::INTR) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
 }
 
 fn is_transient(error: &io::Error) -> bool {

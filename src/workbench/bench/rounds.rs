@@ -27,29 +27,36 @@ const DRIVER_SHARE: f64 = 0.5;
 
 /// Measures the candidates in turns. Returns the figures of all, or the first failure of a node.
 ///
+/// The rounds of the settings are repeated while `needs_more` returns `true` for the figures so far.
+///
 /// # Errors
 /// If a program cannot be started or profiled, its log cannot be written, or the observer ends the benchmark.
-pub(crate) fn run(
+pub(super) fn run(
     candidates: &[Candidate],
     settings: &Settings,
     observer: &dyn Observer,
+    needs_more: impl Fn(&[ProgramFigures]) -> bool,
 ) -> io::Result<Result<Vec<ProgramFigures>, Failure>> {
     let runners = candidates.iter().map(|candidate| Runner::new(candidate, settings, observer));
     let mut runners = runners.collect::<io::Result<Vec<_>>>()?;
 
-    let mut order: Vec<_> = runners.iter_mut().collect();
-    for _ in 0..settings.rounds {
-        for runner in &mut order {
-            match runner.take_turn() {
-                Ok(()) => {}
-                Err(Error::Node(error)) => return Ok(Err(runner.failure(error))),
-                Err(Error::Io(error)) => return Err(error),
+    let mut order: Vec<_> = (0..runners.len()).collect();
+    loop {
+        for _ in 0..settings.rounds {
+            for &index in &order {
+                match runners[index].take_turn() {
+                    Ok(()) => {}
+                    Err(Error::Node(node, error)) => return Ok(Err(runners[index].failure(node, &error))),
+                    Err(Error::Io(error)) => return Err(error),
+                }
             }
+            // If the speed of the machine drifts, a fixed order would favour one program.
+            order.reverse();
         }
-        // If the speed of the machine drifts, a fixed order would favour one program.
-        order.reverse();
+        if !needs_more(&runners.iter().map(Runner::figures).collect::<Vec<_>>()) {
+            return runners.iter_mut().map(Runner::finish).collect::<io::Result<_>>().map(Ok);
+        }
     }
-    runners.iter_mut().map(Runner::finish).collect::<io::Result<_>>().map(Ok)
 }
 
 /// Measures one candidate.
@@ -57,7 +64,8 @@ struct Runner<'a> {
     candidate: &'a Candidate,
     settings: &'a Settings,
     observer: &'a dyn Observer,
-    log: StderrLog,
+    /// One for each node.
+    logs: Vec<StderrLog>,
     profiler: Option<Profiler<'a>>,
     /// One for each stage that has started.
     measurements: Vec<Measurement>,
@@ -65,20 +73,21 @@ struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     fn new(candidate: &'a Candidate, settings: &'a Settings, observer: &'a dyn Observer) -> io::Result<Self> {
-        let logs = &candidate.program.logs;
-        fs::create_dir_all(logs).map_err(with_path(logs))?;
-        let log = StderrLog::open(&candidate.program, 0, LOG_MAX)?;
-        let start_profiler = |picture| Profiler::start(candidate, picture, settings.time_limit, observer);
+        let folder = &candidate.program.logs;
+        fs::create_dir_all(folder).map_err(with_path(folder))?;
+        let logs = (0..settings.node_count()).map(|node| StderrLog::open(&candidate.program, node, LOG_MAX));
+        let logs = logs.collect::<io::Result<_>>()?;
+        let start_profiler = |picture| Profiler::start(candidate, picture, settings, observer);
         let profiler = candidate.flamegraph.as_deref().map(start_profiler).transpose()?;
-        Ok(Self { candidate, settings, observer, log, profiler, measurements: Vec::new() })
+        Ok(Self { candidate, settings, observer, logs, profiler, measurements: Vec::new() })
     }
 
-    /// Runs all stages once. If a stage takes too long, the later ones are shorter.
+    /// Runs all stages once. If a stage of a single node takes too long, the later ones are shorter.
     fn take_turn(&mut self) -> Result<(), Error> {
         let Self { candidate, settings, observer, .. } = *self;
         let stages = stages(settings);
         let mut session =
-            start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.log)?;
+            start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.logs)?;
         let mut time_left = settings.time_limit / settings.rounds;
         let end_of_turn = Instant::now() + time_left;
 
@@ -90,13 +99,14 @@ impl<'a> Runner<'a> {
             observer.on_load(candidate, measurement.load);
 
             let shares_left: u32 = stages[index..].iter().map(Stage::shares).sum();
-            let mut duration = time_left * stage.shares() / shares_left;
+            let planned = time_left * stage.shares() / shares_left;
+            let mut duration = planned;
             let end_of_stage = Instant::now() + duration;
             loop {
                 if session.is_exhausted() {
                     drop(session);
                     session =
-                        start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.log)?;
+                        start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.logs)?;
                 }
                 match &mut self.profiler {
                     Some(profiler) => profiler.record(|| session.measure(duration, measurement))?,
@@ -110,14 +120,23 @@ impl<'a> Runner<'a> {
             }
 
             measurement.finish_round();
-            time_left = time_until(end_of_turn);
+            // The wait for a quiet cluster could take the time of all later stages.
+            time_left = if settings.node_count() > 1 {
+                time_left.saturating_sub(planned)
+            } else {
+                time_until(end_of_turn)
+            };
         }
-        session.idle(LINGER_TIME)
+        session.linger(LINGER_TIME)
+    }
+
+    fn figures(&self) -> ProgramFigures {
+        ProgramFigures::new(&self.candidate.name, &self.measurements)
     }
 
     /// Returns the figures, and draws the flamegraph of a profiled program.
     fn finish(&mut self) -> io::Result<ProgramFigures> {
-        let mut figures = ProgramFigures::new(&self.candidate.name, &self.measurements);
+        let mut figures = self.figures();
         if let Some(profiler) = self.profiler.take() {
             self.observer.on_flamegraph(self.candidate);
             figures.flamegraph = Some(profiler.finish()?);
@@ -125,8 +144,9 @@ impl<'a> Runner<'a> {
         Ok(figures)
     }
 
-    fn failure(&mut self, error: NodeError) -> Failure {
-        Failure { program: self.candidate.name.clone(), error, stderr: self.log.last_lines() }
+    fn failure(&mut self, node: usize, error: &NodeError) -> Failure {
+        let explanation = if self.logs.len() > 1 { format!("n{node}: {error}") } else { error.to_string() };
+        Failure { program: self.candidate.name.clone(), explanation, stderr: self.logs[node].last_lines() }
     }
 }
 
@@ -180,17 +200,22 @@ fn stages(settings: &Settings) -> Vec<Stage> {
     stages
 }
 
-/// Starts a node without state.
+/// Starts the nodes without state.
 fn start_session<'a>(
     candidate: &Candidate,
     settings: &Settings,
     observer: &'a dyn Observer,
     profiler: Option<&Profiler<'_>>,
-    log: &'a mut StderrLog,
+    logs: &'a mut [StderrLog],
 ) -> Result<Session<'a>, Error> {
     remove_data(candidate);
-    let running = profiler.map_or_else(|| process::spawn(&candidate.program), Profiler::spawn)?;
-    Session::start(Process::new(running, log)?, settings, observer)
+    let start = |(node, log)| {
+        let running =
+            profiler.map_or_else(|| process::spawn(&candidate.program, node), |perf| perf.spawn(node))?;
+        Process::new(node, running, log)
+    };
+    let processes = logs.iter_mut().enumerate().map(start).collect::<io::Result<_>>()?;
+    Session::start(processes, settings, observer)
 }
 
 fn remove_data(candidate: &Candidate) {
@@ -220,8 +245,8 @@ mod tests {
             let round = Round {
                 responses: 1000,
                 elapsed: Duration::from_secs(1),
-                node_cpu: None,
                 driver_cpu: Duration::from_millis(driver_millis),
+                ..Round::default()
             };
             let flood =
                 Measurement { rounds: vec![round], rate_without_bursts, ..Measurement::new(Load::Flood) };

@@ -18,13 +18,36 @@ pub(crate) struct Settings {
     pub rpcs: Vec<&'static Rpc>,
     /// Bytes of an echo request, with its newline.
     pub echo_size: usize,
+    /// For each node, its neighbours in the request `topology`.
+    pub neighbours: Vec<Vec<usize>>,
     /// If this is empty, the loads are a flood, a closed loop, and rates below the flood's throughput.
     pub loads: Vec<Load>,
     /// Time for all loads and rounds of one program.
     pub time_limit: Duration,
     pub rounds: u32,
-    /// Maximum time for which a request can be the oldest one without a response.
+    /// Maximum time for which a request can be the oldest one without a response. It also limits the wait for a quiet cluster.
     pub timeout: Duration,
+}
+
+impl Settings {
+    pub(crate) const fn node_count(&self) -> usize {
+        self.neighbours.len()
+    }
+
+    /// One echo node under the default loads.
+    #[cfg(any(test, feature = "internals"))]
+    pub(super) fn of_echo(rpc: &'static Rpc, time_limit: Duration, timeout: Duration) -> Self {
+        Self {
+            mix: Mix::Echo,
+            rpcs: vec![rpc],
+            echo_size: *super::traffic::ECHO_SIZES.start(),
+            neighbours: vec![Vec::new()],
+            loads: Vec::new(),
+            time_limit,
+            rounds: 1,
+            timeout,
+        }
+    }
 }
 
 /// A program to measure.

@@ -2,19 +2,16 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and bytes are below 2^53")]
 
-use super::figures::{LoadFigures, ProgramFigures};
+use super::figures::{ClusterFigures, LoadFigures, NodeFigures, ProgramFigures};
 use super::settings::Load;
-use crate::workbench::text::format::{brief, list, thousands};
+use crate::workbench::text::format::{brief, list, significant, thousands};
 
-pub(super) const HEADINGS: [&str; 8] =
-    ["load", "messages/s", "CPU/message", "latency p50", "p90", "p99", "p99.9", "max"];
-
-pub(super) type Row = [String; HEADINGS.len()];
+pub(super) type Row = Vec<String>;
 
 type Condition = fn(&LoadFigures) -> bool;
 
 /// The notes on a load, each with its condition.
-const LOAD_NOTES: [(Condition, &str); 6] = [
+const LOAD_NOTES: [(Condition, &str); 8] = [
     (
         |figures| figures.throttled,
         "at most four requests were pending, because they competed for one key of a service",
@@ -25,8 +22,17 @@ const LOAD_NOTES: [(Condition, &str); 6] = [
         "the node was stopped with requests in its queue, so the latencies are lower bounds",
     ),
     (
-        |figures| figures.driver_limited && figures.load.rate().is_none(),
+        LoadFigures::has_backlog,
+        "a backlog remained: the nodes were still busy, or one lacked an acknowledged write, when they were stopped; \
+         so the messages and the CPU time are lower bounds",
+    ),
+    (
+        |figures| figures.driver_limited && figures.load.rate().is_none() && figures.cluster.is_none(),
         "the driver was the limit, so the node may be faster; compare CPU/message",
+    ),
+    (
+        |figures| figures.driver_limited && figures.load.rate().is_none() && figures.cluster.is_some(),
+        "the driver, which is also the router, was the limit, so the nodes may be faster; compare CPU/operation",
     ),
     (
         |figures| figures.driver_limited && figures.load.rate().is_some() && !figures.machine_busy,
@@ -51,22 +57,62 @@ pub(super) fn capacity(program: &ProgramFigures) -> Option<String> {
     let unit = 10_f64.powf(capacity.log10().floor() - 2.0);
     let rounded = brief((capacity / unit).round() * unit);
     Some(format!(
-        "capacity: {rounded} messages/s per core, at {} of CPU time each{hint}",
+        "capacity: {rounded} {}s/s per core, at {} of CPU time each{hint}",
+        program.unit(),
         time(1e6 / capacity)
     ))
 }
 
+pub(super) fn headings(unit: &str) -> Row {
+    ["load", &format!("{unit}s/s"), &format!("CPU/{unit}"), "latency p50", "p90", "p99", "p99.9", "max"]
+        .map(str::to_owned)
+        .into()
+}
+
 pub(super) fn row(figures: &LoadFigures) -> Row {
-    [
+    vec![
         figures.load.to_string(),
         brief(figures.messages_per_second.median),
-        figures.cpu_us_per_message.map_or_else(|| "-".to_owned(), |cpu| time(cpu.median)),
+        cpu_time(figures.cpu_us_per_message.map(|cpu| cpu.median)),
         time(figures.latency_us.p50),
         time(figures.latency_us.p90),
         time(figures.latency_us.p99),
         time(figures.latency_us.p999),
         time(figures.latency_us.max),
     ]
+}
+
+/// Returns the tables of a cluster, each with its title. They have a column for all nodes, and one for each node.
+pub(super) fn node_tables(program: &ProgramFigures) -> Vec<(&'static str, Vec<Row>)> {
+    let loads: Vec<_> = clusters(program).collect();
+    let Some((_, first)) = loads.first() else { return Vec::new() };
+    let table = |all: fn(&LoadFigures, &ClusterFigures) -> String, each: fn(&NodeFigures) -> String| {
+        let names = first.nodes.iter().map(|node| node.node.clone());
+        let mut rows: Vec<Row> = vec![["load", "all"].map(str::to_owned).into_iter().chain(names).collect()];
+        for (figures, cluster) in &loads {
+            let start = [figures.load.to_string(), all(figures, cluster)];
+            rows.push(start.into_iter().chain(cluster.nodes.iter().map(each)).collect());
+        }
+        rows
+    };
+
+    let messages = table(
+        |_, cluster| significant(cluster.messages_per_operation),
+        |node| significant(node.messages_per_operation),
+    );
+    let cpu = table(
+        |figures, _| cpu_time(figures.cpu_us_per_message.map(|cpu| cpu.median)),
+        |node| cpu_time(node.cpu_us_per_operation),
+    );
+    vec![("messages between nodes per operation, by sender", messages), ("CPU time per operation", cpu)]
+}
+
+fn clusters(program: &ProgramFigures) -> impl Iterator<Item = (&LoadFigures, &ClusterFigures)> {
+    program.loads.iter().filter_map(|figures| Some((figures, figures.cluster.as_ref()?)))
+}
+
+fn cpu_time(micros: Option<f64>) -> String {
+    micros.map_or_else(|| "-".to_owned(), time)
 }
 
 /// Formats microseconds in a suitable unit.
@@ -81,6 +127,7 @@ pub(super) fn time(micros: f64) -> String {
 /// Returns the lines below the table of a program.
 pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
     let mut notes = vec![memory(program), responses(program), stderr_lines(program)];
+    notes.extend(longest_wait(program));
     for (applies, text) in LOAD_NOTES {
         let loads = list(program.loads.iter().filter(|figures| applies(figures)).map(|figures| figures.load));
         if !loads.is_empty() {
@@ -94,33 +141,15 @@ pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
     notes
 }
 
-/// Compares each further program with the first one, under each load that both had.
-pub(super) fn comparisons(programs: &[ProgramFigures]) -> Vec<String> {
-    let Some((first, others)) = programs.split_first() else { return Vec::new() };
-    let mut sentences = Vec::new();
-    for other in others {
-        for (figures, base) in other.loads.iter().zip(&first.loads) {
-            if figures.load == base.load {
-                sentences.push(format!("{}: {} has {}", figures.load, other.program, ratios(figures, base)));
-            }
-        }
-    }
-    sentences
-}
-
-fn ratios(figures: &LoadFigures, base: &LoadFigures) -> String {
-    let mut ratios = Vec::new();
-    let mut push = |ratio: f64, name: &str| ratios.push(format!("{} × the {name}", brief(ratio)));
-
-    push(figures.messages_per_second.median / base.messages_per_second.median, "messages/s");
-    if let Some((cpu, base_cpu)) = figures.cpu_us_per_message.zip(base.cpu_us_per_message) {
-        push(cpu.median / base_cpu.median, "CPU/message");
-    }
-    // The latency of a flood depends on the length of the driver's queue.
-    if figures.load != Load::Flood {
-        push(figures.latency_us.p50 / base.latency_us.p50, "median latency");
-    }
-    list(ratios)
+/// Names the load after which a cluster needed the most time to become quiet.
+fn longest_wait(program: &ProgramFigures) -> Option<String> {
+    let finished = clusters(program).filter(|(_, cluster)| !cluster.backlog);
+    let (figures, cluster) =
+        finished.max_by(|(_, a), (_, b)| a.quiet_after_us.total_cmp(&b.quiet_after_us))?;
+    let wait = time(cluster.quiet_after_us);
+    (cluster.quiet_after_us >= 1e4).then(|| {
+        format!("longest wait for a quiet cluster: {wait} ({}); the work in it counts", figures.load)
+    })
 }
 
 fn memory(program: &ProgramFigures) -> String {
@@ -135,7 +164,7 @@ fn stderr_lines(program: &ProgramFigures) -> String {
 }
 
 fn responses(program: &ProgramFigures) -> String {
-    let responses: u64 = program.loads.iter().map(|figures| figures.responses).sum();
+    let responses = program.responses();
     let errors: u64 = program.loads.iter().map(|figures| figures.errors).sum();
 
     let checked = format!("checked responses: {}", thousands(responses.try_into().unwrap_or(usize::MAX)));
@@ -160,7 +189,7 @@ mod tests {
             (Load::Flood, 30, "; the flood reached only 10.0 % of this"),
             (Load::Closed { concurrency: 1 }, 5, " at these loads; --flood can show more"),
         ] {
-            let node_cpu = Some(Duration::from_secs(3));
+            let node_cpu = vec![Duration::from_secs(3)];
             let round = Round {
                 responses: 1_000_000,
                 elapsed: Duration::from_secs(seconds),

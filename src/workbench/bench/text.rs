@@ -1,52 +1,52 @@
 //! The lines of a report on the terminal.
 
-use std::array;
-
 use super::error::Failure;
 use super::figures::ProgramFigures;
-use super::table::{self, HEADINGS, Row};
+use super::table::{self, Row};
 use crate::workbench::text::format::printable;
 
 const INDENT: &str = "  ";
 
-/// The [`HEADINGS`] in two lines.
-const NARROW_HEADINGS: [[&str; HEADINGS.len()]; 2] = [
-    ["", "", "CPU/", "latency", "", "", "", ""],
-    ["load", "messages/s", "message", "p50", "p90", "p99", "p99.9", "max"],
-];
+/// Maximum columns of figures in a table of nodes. Further nodes are in further tables.
+const NODE_COLUMNS_MAX: usize = 6;
 
 /// Returns the figures or the failure. `columns` is the width for the tables. Sentences can be wider.
 pub(super) fn report(title: &str, outcome: Result<&[ProgramFigures], &Failure>, columns: usize) -> String {
     let lines = match outcome {
-        Ok(programs) => figures(title, programs, columns),
+        Ok(programs) => programs.iter().flat_map(|program| figures(title, program, columns)).collect(),
         Err(error) => failure(title, error),
     };
+    joined(&lines)
+}
+
+/// Returns a heading, its indented lines, and an empty line.
+#[cfg(feature = "cli")]
+pub(super) fn section(heading: &str, lines: &[String]) -> String {
+    joined(&[vec![format!("{heading}:")], indented(lines).collect(), vec![String::new()]].concat())
+}
+
+fn joined(lines: &[String]) -> String {
     lines.iter().map(|line| printable(line) + "\n").collect()
 }
 
-fn figures(title: &str, programs: &[ProgramFigures], columns: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    for program in programs {
-        let rows: Vec<_> = program.loads.iter().map(table::row).collect();
+fn figures(title: &str, program: &ProgramFigures, columns: usize) -> Vec<String> {
+    let rows: Vec<_> = program.loads.iter().map(table::row).collect();
 
-        lines.push(format!("{title}: {}", program.program));
-        lines.extend(indented(table::capacity(program).as_slice()));
-        lines.extend(indented(&fitted(&rows, columns.saturating_sub(INDENT.len()))));
-        lines.extend(indented(&table::notes(program)));
-        lines.push(String::new());
+    let mut lines = vec![format!("{title}: {}", program.program)];
+    lines.extend(indented(table::capacity(program).as_slice()));
+    lines.extend(indented(&fitted(program.unit(), &rows, columns.saturating_sub(INDENT.len()))));
+    for (title, rows) in table::node_tables(program) {
+        lines.push(format!("{INDENT}{title}:"));
+        lines.extend(indented(&wrapped(&rows)).map(|line| format!("{INDENT}{line}")));
     }
-
-    let comparisons = table::comparisons(programs);
-    if !comparisons.is_empty() {
-        lines.push(format!("compared with {}:", programs[0].program));
-        lines.extend(indented(&comparisons));
-        lines.push(String::new());
-    }
+    lines.extend(indented(&table::notes(program)));
+    lines.push(String::new());
     lines
 }
 
 fn failure(title: &str, failure: &Failure) -> Vec<String> {
-    let mut lines = vec![format!("{title}: {}: INVALID", failure.program), format!("  {}", failure.error)];
+    let mut lines =
+        vec![format!("{title}: {}: INVALID", failure.program), format!("  {}", failure.explanation)];
     if !failure.stderr.is_empty() {
         lines.push("last lines on stderr:".to_owned());
         lines.extend(indented(&failure.stderr));
@@ -59,33 +59,45 @@ fn indented(lines: &[String]) -> impl Iterator<Item = String> {
 }
 
 /// Returns the widest layout of the headings and these rows that fits, or else the narrowest one.
-fn fitted(rows: &[Row], columns: usize) -> Vec<String> {
-    let wide = [&[HEADINGS.map(str::to_owned)], rows].concat();
-    let narrow = narrow(rows);
+fn fitted(unit: &str, rows: &[Row], columns: usize) -> Vec<String> {
+    let wide = [&[table::headings(unit)], rows].concat();
+    let narrow = narrow(unit, rows);
     [aligned(&wide, "  "), aligned(&narrow, "  ")]
         .into_iter()
         .find(|lines| lines.iter().all(|line| line.chars().count() <= columns))
         .unwrap_or_else(|| aligned(&narrow, " "))
 }
 
-/// Returns the narrow headings, and the rows without a space before a unit.
-fn narrow(rows: &[Row]) -> Vec<Row> {
-    let mut narrow = NARROW_HEADINGS.map(|line| line.map(str::to_owned)).to_vec();
+/// Returns the headings in two lines, and the rows without a space before a unit.
+fn narrow(unit: &str, rows: &[Row]) -> Vec<Row> {
+    let headings = [
+        ["", "", "CPU/", "latency", "", "", "", ""],
+        ["load", &format!("{unit}s/s"), unit, "p50", "p90", "p99", "p99.9", "max"],
+    ];
+    let mut narrow: Vec<Row> = headings.iter().map(|line| line.map(str::to_owned).into()).collect();
     for row in rows {
-        narrow.push(array::from_fn(
-            |column| if column == 0 { row[0].clone() } else { row[column].replace(' ', "") },
-        ));
+        let figures = row[1..].iter().map(|cell| cell.replace(' ', ""));
+        narrow.push(row[..1].iter().cloned().chain(figures).collect());
     }
     narrow
 }
 
+/// Splits a table after [`NODE_COLUMNS_MAX`] columns. Each part repeats the first column.
+fn wrapped(rows: &[Row]) -> Vec<String> {
+    let part = |start: usize| -> Vec<Row> {
+        let cells = |row: &Row| [&row[..1], &row[start..row.len().min(start + NODE_COLUMNS_MAX)]].concat();
+        rows.iter().map(cells).collect()
+    };
+    (1..rows[0].len()).step_by(NODE_COLUMNS_MAX).flat_map(|start| aligned(&part(start), "  ")).collect()
+}
+
 /// Aligns the first column to the left, and the others to the right.
 fn aligned(rows: &[Row], gap: &str) -> Vec<String> {
-    let pad = |column: usize, cell: &str| {
+    let pad = |(column, cell): (usize, &String)| {
         let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
         if column == 0 { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
     };
-    let pad_row = |row: &Row| -> Row { array::from_fn(|column| pad(column, &row[column])) };
+    let pad_row = |row: &Row| -> Row { row.iter().enumerate().map(pad).collect() };
     rows.iter().map(|row| pad_row(row).join(gap).trim_end().to_owned()).collect()
 }
 
@@ -102,7 +114,7 @@ mod tests {
             ["flood", "5,799,870", "0.166 µs", "735 µs", "888 µs", "2.09 ms", "2.62 ms", "2.92 ms"],
             ["rate 2,900,000", "2,899,990", "11.1 µs", "12.4 µs", "17.5 µs", "22.5 µs", "35.1 µs", "3.01 s"],
         ]
-        .map(|row| row.map(str::to_owned));
+        .map(|row| row.map(str::to_owned).to_vec());
         let wide = [
             "load            messages/s  CPU/message  latency p50      p90      p99    p99.9      max",
             "flood            5,799,870     0.166 µs       735 µs   888 µs  2.09 ms  2.62 ms  2.92 ms",
@@ -114,18 +126,18 @@ mod tests {
             "flood            5,799,870  0.166µs    735µs   888µs  2.09ms  2.62ms  2.92ms",
             "rate 2,900,000   2,899,990   11.1µs   12.4µs  17.5µs  22.5µs  35.1µs   3.01s",
         ];
-        assert_eq!(fitted(&rows, wide[0].len()), wide);
-        assert_eq!(fitted(&rows, wide[0].len() - 1), narrow);
-        assert_eq!(fitted(&rows, ROOM), narrow);
+        assert_eq!(fitted("message", &rows, wide[0].len()), wide);
+        assert_eq!(fitted("message", &rows, wide[0].len() - 1), narrow);
+        assert_eq!(fitted("message", &rows, ROOM), narrow);
     }
 
     #[test]
     fn the_longest_loads_and_times_fit_80_columns() {
         for load in [Load::Closed { concurrency: 100_000 }, Load::Open { rate: 1e8 }] {
             for micros in [0.5, 9.999, 999.9, 2_090.0, 999_999.0, 3.6e9] {
-                let mut row: Row = array::from_fn(|_| table::time(micros));
+                let mut row = vec![table::time(micros); 8];
                 (row[0], row[1]) = (load.to_string(), "100,000,000".to_owned());
-                let lines = fitted(&[row], ROOM);
+                let lines = fitted("message", &[row], ROOM);
                 assert!(lines.iter().all(|line| line.chars().count() <= ROOM), "{lines:#?}");
             }
         }

@@ -10,6 +10,8 @@ use std::ops::RangeInclusive;
 use fastrand::Rng;
 
 use super::error::MessageError;
+use super::settings::Settings;
+use super::written::Written;
 use crate::json::text::excerpt;
 use crate::json::value::Value;
 use crate::workbench::workload::{Reply, Rpc};
@@ -97,42 +99,57 @@ pub(super) struct MsgId<'a> {
     pub digits: &'a str,
 }
 
-/// The requests to one process.
+/// The requests to one node or cluster, from its start.
 pub(super) struct Traffic {
     mix: Mix,
     rpcs: Vec<&'static Rpc>,
     rng: Rng,
     /// Letters that fill an echo request to its size.
     padding: String,
-    /// The `msg_id` of `topology` in `broadcast`.
+    neighbours: Vec<Vec<usize>>,
+    /// The number of nodes that have not received `topology` in `broadcast`.
+    topologies_left: usize,
+    /// The `msg_id` of the last `topology`.
     topology: Option<u64>,
     /// The `msg_id` of the next read in `broadcast`.
     next_read: u64,
-    /// The last acknowledged message in `kafka`.
-    acknowledged: Option<LogEntry>,
-}
-
-#[derive(Clone, Copy)]
-struct LogEntry {
-    key: u64,
-    offset: i64,
+    written: Written,
 }
 
 impl Traffic {
-    pub(super) fn new(mix: Mix, rpcs: Vec<&'static Rpc>, echo_size: usize) -> Self {
+    pub(super) fn new(settings: &Settings) -> Self {
+        let Settings { mix, echo_size, .. } = *settings;
         Self {
             mix,
-            rpcs,
+            rpcs: settings.rpcs.clone(),
             rng: Rng::with_seed(0),
             padding: ('a'..='z').cycle().take(echo_size - ECHO_FRAME).collect(),
+            neighbours: settings.neighbours.clone(),
+            topologies_left: settings.node_count(),
             topology: None,
             next_read: 0,
-            acknowledged: None,
+            written: if mix.has_one_key() { Written::Sum(0) } else { Written::Nothing },
         }
     }
 
     pub(super) const fn mix(&self) -> Mix {
         self.mix
+    }
+
+    pub(super) const fn node_count(&self) -> usize {
+        self.neighbours.len()
+    }
+
+    /// The writes to a cluster. For a single node, it includes requests that a burst has withdrawn.
+    pub(super) const fn written(&self) -> Written {
+        self.written
+    }
+
+    /// Like [`write_fields`](Self::write_fields), for the check of a node. Returns `None` if there is nothing to check.
+    pub(super) fn write_check(&self, node: usize, out: &mut Vec<u8>) -> Option<&'static Rpc> {
+        let (kind, fields) = self.written.check(node, self.node_count())?;
+        out.extend_from_slice(fields.as_bytes());
+        Some(self.rpc(kind))
     }
 
     /// Appends the fields of the next request, each with a comma after it. Returns the request's type.
@@ -165,7 +182,7 @@ impl Traffic {
         if self.mix == Mix::Kafka
             && let Some(offset) = reply.get("offset").and_then(Value::as_i64)
         {
-            self.acknowledged = Some(LogEntry { key: msg_id.number / REQUESTS_PER_LOG, offset });
+            self.written = Written::LogEntry { key: msg_id.number / REQUESTS_PER_LOG, offset };
         }
         Ok(())
     }
@@ -201,25 +218,41 @@ impl Traffic {
     }
 
     fn broadcast(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
+        if self.topologies_left > 0 {
+            self.topologies_left -= 1;
+            self.topology = Some(msg_id);
+            self.next_read = read_after(msg_id);
+            self.write_topology(out);
+            return self.rpc("topology");
+        }
         if msg_id < self.next_read {
+            let count = if let Written::Values(count) = self.written { count } else { 0 };
+            self.written = Written::Values(count + 1);
             append!(out, r#""message":{msg_id},"#);
             return self.rpc("broadcast");
         }
 
         self.next_read = read_after(msg_id);
-        if self.topology.is_none() {
-            self.topology = Some(msg_id);
-            out.extend_from_slice(br#""topology":{"n0":[]},"#);
-            return self.rpc("topology");
-        }
         self.rpc("read")
+    }
+
+    fn write_topology(&self, out: &mut Vec<u8>) {
+        let entry = |(node, neighbours): (usize, &Vec<usize>)| {
+            format!(r#""n{node}":{}"#, node_names(neighbours.iter().copied()))
+        };
+        let entries: Vec<_> = self.neighbours.iter().enumerate().map(entry).collect();
+        append!(out, r#""topology":{{{}}},"#, entries.join(","));
     }
 
     fn counter(&mut self, msg_id: u64, delta_min: i64, out: &mut Vec<u8>) -> &'static Rpc {
         if !msg_id.is_multiple_of(2) {
             return self.rpc("read");
         }
-        append!(out, r#""delta":{},"#, self.rng.i64(delta_min..5));
+        let delta = self.rng.i64(delta_min..5);
+        if let Written::Sum(sum) = &mut self.written {
+            *sum += delta;
+        }
+        append!(out, r#""delta":{delta},"#);
         self.rpc("add")
     }
 
@@ -245,16 +278,16 @@ impl Traffic {
     /// Logs are short, which bounds the response to a poll.
     fn kafka(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
         let key = msg_id / REQUESTS_PER_LOG;
-        match (msg_id % 8, self.acknowledged) {
+        match (msg_id % 8, self.written) {
             (3 | 7, _) => {
                 append!(out, r#""offsets":{{"{key}":0}},"#);
                 self.rpc("poll")
             }
-            (1, Some(LogEntry { key, offset })) => {
+            (1, Written::LogEntry { key, offset }) => {
                 append!(out, r#""offsets":{{"{key}":{offset}}},"#);
                 self.rpc("commit_offsets")
             }
-            (5, Some(LogEntry { key, .. })) => {
+            (5, Written::LogEntry { key, .. }) => {
                 append!(out, r#""keys":["{key}"],"#);
                 self.rpc("list_committed_offsets")
             }
@@ -268,6 +301,7 @@ impl Traffic {
     fn transaction(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
         const LENGTH_MAX: u64 = 4;
 
+        self.written = Written::Marker(msg_id);
         out.extend_from_slice(br#""txn":["#);
         for index in 0..self.rng.u64(1..=LENGTH_MAX) {
             if index > 0 {
@@ -286,6 +320,12 @@ impl Traffic {
     }
 }
 
+/// Returns a JSON array such as `["n0","n2"]`.
+pub(super) fn node_names(nodes: impl Iterator<Item = usize>) -> String {
+    let names: Vec<_> = nodes.map(|node| format!(r#""n{node}""#)).collect();
+    format!("[{}]", names.join(","))
+}
+
 /// The `msg_id` of the next read in `broadcast`. A read returns all values, so the distance grows with their number.
 const fn read_after(read: u64) -> u64 {
     read + read.div_ceil(VALUES_READ_PER_REQUEST) + 1
@@ -294,18 +334,25 @@ const fn read_after(read: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::time::Duration;
 
     use super::*;
 
     impl Traffic {
         pub(in crate::workbench::bench) fn of(mix: Mix, echo_size: usize) -> Self {
-            Self::new(mix, mix.workload().rpcs(), echo_size)
+            Self::of_cluster(mix, echo_size, 1)
+        }
+
+        pub(in crate::workbench::bench) fn of_cluster(mix: Mix, echo_size: usize, node_count: usize) -> Self {
+            let rpcs = mix.workload().rpcs();
+            let echo = Settings::of_echo(rpcs[0], Duration::ZERO, Duration::ZERO);
+            Self::new(&Settings { mix, rpcs, echo_size, neighbours: vec![Vec::new(); node_count], ..echo })
         }
     }
 
     fn kinds(mix: Mix, count: u64) -> impl Iterator<Item = &'static str> {
         let mut traffic = Traffic::of(mix, 100);
-        traffic.acknowledged = Some(LogEntry { key: 0, offset: 0 });
+        traffic.written = Written::LogEntry { key: 0, offset: 0 };
         (1..=count).map(move |number| {
             let msg_id = MsgId { number, digits: &number.to_string() };
             traffic.write_fields(msg_id, &mut Vec::new()).request

@@ -409,7 +409,7 @@ fn wrong_operations(report: &Report<'_>) -> Vec<usize> {
     report.results.offending(report.world.history()).into_iter().take(LISTED_MAX).collect()
 }
 
-fn verdict_json(verdict: Verdict) -> Value {
+pub(crate) fn verdict_json(verdict: Verdict) -> Value {
     match verdict {
         Verdict::Valid => json!(true),
         Verdict::Unknown => json!("unknown"),

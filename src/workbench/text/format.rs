@@ -49,6 +49,21 @@ pub(crate) fn brief(value: f64) -> String {
     format!("{value:.decimals$}")
 }
 
+/// Like [`brief`], but also a number below 0.1 has three significant digits: `0.00512`.
+#[cfg(all(unix, feature = "bench"))]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the exponent is small and positive"
+)]
+pub(crate) fn significant(value: f64) -> String {
+    if !(f64::MIN_POSITIVE..0.1).contains(&value) {
+        return brief(value);
+    }
+    let decimals = (2.0 - value.log10().floor()) as usize;
+    format!("{value:.decimals$}")
+}
+
 /// Displays a time as seconds since the start of the test: `1.203 s`.
 pub(crate) struct Seconds(pub Instant);
 

@@ -15,7 +15,8 @@ use crate::workbench::text::format::with_path;
 /// The thread ends when this is dropped.
 pub(super) struct Launcher {
     thread_id: u32,
-    requests: Sender<()>,
+    /// The index of each node to start.
+    requests: Sender<usize>,
     processes: Receiver<io::Result<Running>>,
 }
 
@@ -26,8 +27,8 @@ impl Launcher {
         let (process_sender, processes) = mpsc::channel();
         thread::Builder::new().spawn(move || {
             let _ = id_sender.send(current_thread_id());
-            for () in request_receiver {
-                let _ = process_sender.send(process::spawn(&program));
+            for node in request_receiver {
+                let _ = process_sender.send(process::spawn(&program, node));
             }
         })?;
 
@@ -40,8 +41,8 @@ impl Launcher {
         self.thread_id
     }
 
-    pub(super) fn spawn(&self) -> io::Result<Running> {
-        self.requests.send(()).map_err(io::Error::other)?;
+    pub(super) fn spawn(&self, node: usize) -> io::Result<Running> {
+        self.requests.send(node).map_err(io::Error::other)?;
         self.processes.recv().map_err(io::Error::other)?
     }
 }

@@ -12,14 +12,14 @@ mod symbols;
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
+use std::{fs, io, thread};
 
 use self::launcher::Launcher;
 use self::perf::{DATA_MIB_MAX, Inlined, Recording};
 use self::stacks::Stacks;
 pub(crate) use self::symbols::missing_symbols;
-use super::figures::Flamegraph;
-use super::settings::{Candidate, Observer};
+use super::figures::{Flamegraph, ProgramFigures};
+use super::settings::{Candidate, Observer, Settings};
 use crate::workbench::driver::running::Running;
 use crate::workbench::text::format::with_path;
 
@@ -43,22 +43,25 @@ pub(super) struct Profiler<'a> {
 }
 
 impl<'a> Profiler<'a> {
-    /// Starts perf for loads of `time_limit` in total.
+    /// Starts perf.
     pub(super) fn start(
         candidate: &'a Candidate,
         picture: &'a Path,
-        time_limit: Duration,
+        settings: &Settings,
         observer: &'a dyn Observer,
     ) -> io::Result<Self> {
         let launcher = Launcher::start(candidate.program.clone())?;
+        // Each busy node adds samples, and the driver needs one core.
+        let free_cores = thread::available_parallelism().map_or(1, |cores| cores.get() - 1).max(1);
+        let time_limit = settings.time_limit * settings.node_count().min(free_cores).try_into().unwrap_or(1);
         let recording =
             Recording::start(launcher.thread_id(), &candidate.program.logs, time_limit, observer)?;
         Ok(Self { candidate, picture, recording, launcher, loads: Vec::new() })
     }
 
-    /// Starts a process of the node.
-    pub(super) fn spawn(&self) -> io::Result<Running> {
-        self.launcher.spawn()
+    /// Starts a process of a node.
+    pub(super) fn spawn(&self, node: usize) -> io::Result<Running> {
+        self.launcher.spawn(node)
     }
 
     /// Runs a load. The picture has only the samples of these calls.
@@ -69,7 +72,7 @@ impl<'a> Profiler<'a> {
         result
     }
 
-    /// Stops perf, writes the picture, and deletes perf's data.
+    /// Stops perf, writes the picture and its stacks, and deletes perf's data.
     pub(super) fn finish(mut self) -> io::Result<Flamegraph> {
         let mut notes = Vec::new();
         self.recording.stop()?;
@@ -101,18 +104,51 @@ impl<'a> Profiler<'a> {
             ));
         }
         if samples == 0 {
-            return Ok(Flamegraph { file: None, samples, notes });
+            return Ok(Flamegraph { file: None, folded_file: None, differential_file: None, samples, notes });
         }
 
         notes.extend(stacks.notes());
-        fs::write(self.picture, picture::draw(&self.candidate.name, &stacks)?)
-            .map_err(with_path(self.picture))?;
-        let file = self.picture.file_name().map(|name| name.to_string_lossy().into_owned());
-        Ok(Flamegraph { file, samples, notes })
+        let folded = picture::fold(&stacks)?;
+        Ok(Flamegraph {
+            file: write(self.picture, &picture::draw(&self.candidate.name, &folded)?)?,
+            folded_file: write(&self.picture.with_extension("folded"), folded.as_bytes())?,
+            differential_file: None,
+            samples,
+            notes,
+        })
     }
 
     fn read_stacks(&self, inlined: Inlined, timeout: Duration) -> io::Result<Stacks> {
         let loads = &self.loads;
         self.recording.read(inlined, timeout, |script| Stacks::read(script, loads))
     }
+}
+
+/// Draws how the flamegraph of the first program differs from that of each other program. All files are in `folder`.
+pub(super) fn draw_differences(programs: &mut [ProgramFigures], folder: &Path) -> io::Result<()> {
+    let read = |program: &ProgramFigures| {
+        let file = program.flamegraph.as_ref().and_then(|flamegraph| flamegraph.folded_file.as_ref());
+        let path = file.map(|file| folder.join(file));
+        path.map(|path| fs::read_to_string(&path).map_err(with_path(&path))).transpose()
+    };
+
+    let Some((first, others)) = programs.split_first_mut() else { return Ok(()) };
+    for (number, other) in (1..).zip(others) {
+        let Some((before, after)) = read(other)?.zip(read(first)?) else { continue };
+        #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
+        let scale = first.responses() as f64 / other.responses() as f64;
+        let title = format!("{} compared with {}", first.program, other.program);
+        let picture = picture::draw(&title, &picture::difference(&before, scale, &after)?)?;
+        if let Some(flamegraph) = &mut other.flamegraph {
+            flamegraph.differential_file =
+                write(&folder.join(format!("flamegraph-diff-{number}.svg")), &picture)?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file, and returns its name.
+fn write(path: &Path, bytes: &[u8]) -> io::Result<Option<String>> {
+    fs::write(path, bytes).map_err(with_path(path))?;
+    Ok(path.file_name().map(|name| name.to_string_lossy().into_owned()))
 }

@@ -2,35 +2,38 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::chart;
+use super::{Report, chart, latency_files};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::{Flamegraph, ProgramFigures};
-use crate::workbench::bench::table::{self, HEADINGS};
+use crate::workbench::bench::table::{self, Row};
 use crate::workbench::report::html::{bullet_list, head, list_link, output_lines, version_note};
 use crate::workbench::text::format::{counted, printable};
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
+.sentence::first-letter { text-transform: uppercase; }
 .headline strong { font-size: 1.4rem; }
 td:first-child { padding-left: 0; text-align: left; }
 .picture img { display: block; max-width: 100%; }
 ";
 
-pub(super) fn page(title: &str, workload: &str, outcome: Result<&[ProgramFigures], &Failure>) -> Markup {
-    let title = format!("Benchmark: {title}");
-    let (verdict, content) = match outcome {
-        Ok(programs) => ("valid", figures(programs)),
-        Err(failure) => ("invalid", failure_section(failure)),
-    };
-
+pub(super) fn page(report: &Report<'_>) -> Markup {
+    let title = format!("Benchmark: {}", report.title());
     html! {
         (DOCTYPE)
         html lang="en" {
             (head(&title, STYLE))
             body {
-                main class=(verdict) {
-                    nav { (list_link(workload)) }
+                main class=(report.verdict().name()) {
+                    nav { (list_link(report.settings.mix.workload().name())) }
                     h1 { (title) }
-                    (content)
+                    @for section in report.slowdowns().into_iter().chain(report.ratios()) {
+                        h2.sentence { (printable(&section.heading)) }
+                        (bullet_list(&section.sentences))
+                    }
+                    @match &report.outcome {
+                        Ok(programs) => (figures(programs)),
+                        Err(failure) => (failure_section(failure)),
+                    }
                     p.note { a href="results.json" { "results.json" } }
                     (version_note())
                 }
@@ -41,7 +44,6 @@ pub(super) fn page(title: &str, workload: &str, outcome: Result<&[ProgramFigures
 }
 
 fn figures(programs: &[ProgramFigures]) -> Markup {
-    let comparisons = table::comparisons(programs);
     html! {
         @for program in programs {
             @if let Some(capacity) = table::capacity(program) {
@@ -55,32 +57,35 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
             figcaption { (chart::CAPTION) }
         }
 
-        @for program in programs {
+        @for (number, program) in programs.iter().enumerate() {
             h2 { (printable(&program.program)) }
-            (load_table(program))
-            (bullet_list(&table::notes(program)))
-            @if let Some(Flamegraph { file: Some(file), samples, .. }) = &program.flamegraph {
-                (flamegraph(file, *samples))
+            (table(&table::headings(program.unit()), &program.loads.iter().map(table::row).collect::<Vec<_>>()))
+            @for (title, rows) in table::node_tables(program) {
+                h3.sentence { (title) }
+                (table(&rows[0], &rows[1..]))
             }
-        }
-
-        @if !comparisons.is_empty() {
-            h2 { "Compared with " (printable(&programs[0].program)) }
-            (bullet_list(&comparisons))
+            (bullet_list(&table::notes(program)))
+            p.note {
+                "Latencies in microseconds, for HdrHistogram's plotter:"
+                @for file in latency_files(number, program) { " " a href=(file) { (file) } }
+            }
+            @if let Some(flamegraph) = &program.flamegraph {
+                (flamegraphs(flamegraph, &programs[0].program))
+            }
         }
     }
 }
 
-fn load_table(program: &ProgramFigures) -> Markup {
+fn table(headings: &Row, rows: &[Row]) -> Markup {
     html! {
         div.wide {
             table {
                 thead {
-                    tr { @for heading in HEADINGS { th { (heading) } } }
+                    tr { @for heading in headings { th { (heading) } } }
                 }
                 tbody {
-                    @for figures in &program.loads {
-                        tr { @for cell in table::row(figures) { td { (cell) } } }
+                    @for row in rows {
+                        tr { @for cell in row { td { (cell) } } }
                     }
                 }
             }
@@ -88,18 +93,32 @@ fn load_table(program: &ProgramFigures) -> Markup {
     }
 }
 
+/// `first` is the name of the first program.
+fn flamegraphs(flamegraph: &Flamegraph, first: &str) -> Markup {
+    html! {
+        @if let Some((file, folded)) = flamegraph.file.as_ref().zip(flamegraph.folded_file.as_ref()) {
+            (picture(file, &html! {
+                (counted(flamegraph.samples, "sample")) " under load, also in " a href=(folded) { (folded) } ". The width of \
+                a box is the share of CPU time in a function and in the functions above it, which it calls."
+            }))
+        }
+        @if let Some(file) = &flamegraph.differential_file {
+            (picture(file, &html! {
+                "The flamegraph of " (printable(first)) ". A red function itself needs more CPU time per request there than \
+                in this program, and a blue one less."
+            }))
+        }
+    }
+}
+
 /// The script of a flamegraph runs only if its file is opened.
-fn flamegraph(file: &str, samples: usize) -> Markup {
+fn picture(file: &str, caption: &Markup) -> Markup {
     // The name of the file is not a text of the user.
     let image = PreEscaped(format!(r#"<img src="{file}" alt="flamegraph"/>"#));
     html! {
         figure {
             div.picture { a href=(file) { (image) } }
-            figcaption {
-                (counted(samples, "sample")) " of the node under load. The width of a box is the share of CPU time in a \
-                function and in the functions above it, which it calls. Open the file to zoom and search."
-                a href=(file) { (file) }
-            }
+            figcaption { (caption) " Open the file to zoom and search. " a href=(file) { (file) } }
         }
     }
 }
@@ -108,7 +127,7 @@ fn failure_section(failure: &Failure) -> Markup {
     html! {
         section.failure {
             h2 { (printable(&failure.program)) ": invalid" }
-            p { (printable(&failure.error.to_string())) }
+            p { (printable(&failure.explanation)) }
             @if !failure.stderr.is_empty() {
                 h3 { "Last lines on stderr" }
                 (output_lines(&failure.stderr))

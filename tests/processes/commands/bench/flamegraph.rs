@@ -124,9 +124,15 @@ fn each_program_has_a_picture_in_which_names_stay_text() {
     let html = bench.read("index.html");
     let page = Document::parse(html.strip_prefix("<!DOCTYPE html>").unwrap()).unwrap();
     let images: Vec<_> = page.descendants().filter_map(|element| element.attribute("src")).collect();
-    assert_eq!(images, ["flamegraph.svg", "flamegraph-against-1.svg"]);
+    assert_eq!(images, ["flamegraph.svg", "flamegraph-against-1.svg", "flamegraph-diff-1.svg"]);
     // The samples of `init` and of the first request are not under load.
-    assert_eq!(html.matches("1 sample of the node").count(), 2);
+    assert_eq!(html.matches("1 sample under load").count(), 2);
+    assert_eq!(bench.read("flamegraph-against-1.folded"), "#1;other 1\n");
+    let difference = bench.read("flamegraph-diff-1.svg");
+    assert!(
+        difference.contains("[u8: 1]&gt; (1 samples, 100.00%; +100.00%)"),
+        "the first program is the later one"
+    );
 
     for (file, function) in images.into_iter().zip([r"<b>\u{7}&f<fn() → [u8: 1]>", "other"]) {
         assert!(

@@ -1,5 +1,7 @@
 //! `messenger bench` with correct, slow and broken nodes.
 
+mod cluster;
+mod comparison;
 // `perf` needs Linux.
 #[cfg(target_os = "linux")]
 mod flamegraph;
@@ -59,7 +61,8 @@ impl Bench {
 fn results(command: Command) -> Value {
     let (status, stdout, stderr) = run_text(command, b"");
     let results: Value = serde_json::from_str(&stdout).expect(&stderr);
-    assert_eq!(status, Some(i32::from(results["valid"] != true)), "{results}");
+    let expected = results["valid"].as_bool().map_or(2, |is_valid| i32::from(!is_valid));
+    assert_eq!(status, Some(expected), "{results}");
     results
 }
 
@@ -215,6 +218,25 @@ fn a_broadcast_node_is_replaced_after_100_000_requests() {
 }
 
 #[test]
+fn each_load_has_a_file_with_its_latencies() {
+    let bench = Bench::new("hgrm");
+    let results = results(bench.command("--json --time-limit 0.2 --flood --concurrency 2 --rate 500,500"));
+    let loads = results["programs"][0]["loads"].as_array().unwrap();
+    let files: Vec<_> = loads.iter().map(|load| load["latency_file"].as_str().unwrap()).collect();
+    let names = ["1-flood", "2-concurrency-2", "3-rate-500", "4-rate-500"];
+    assert_eq!(files, names.map(|name| format!("latency-{name}.hgrm")));
+
+    for (load, file) in loads.iter().zip(files) {
+        let text = bench.read(file);
+        let last: Vec<_> =
+            text.lines().rfind(|line| !line.starts_with('#')).unwrap().split_whitespace().collect();
+        let max = format!("{:.3}", load["latency_us"]["max"].as_f64().unwrap());
+        assert_eq!(last, [&max, "1.000000000000", &load["responses"].to_string()]);
+        assert!(bench.read("index.html").contains(&format!("href=\"{file}\"")));
+    }
+}
+
+#[test]
 fn a_line_has_at_most_16_mib() {
     let Some(bench) = Bench::with_python("line") else { return };
     let pad_to = |length: usize| format!("print(' ' * ({length} - len(json.dumps(response))), end='')");
@@ -257,7 +279,7 @@ fn a_node_writes_no_state_even_if_the_driver_has_the_variable_of_a_test() {
 fn programs_take_turns_and_their_names_stay_text() {
     let Some(bench) = Bench::with_python("against") else { return };
     let log = |name| format!(r#"if msg_id == 1: print(end="{name}", file=open("turns", "a"), flush=True)"#);
-    let mut command = bench.command("--flood --time-limit 0.03 --bin node.py --against");
+    let mut command = bench.command("--flood --time-limit 0.03 --rounds 3 --bin node.py --against");
     command.args([&format!("./node.py 1 '{}'", log("<b>")), "--", "1", &log("a")]);
 
     let (status, stdout, stderr) = run_text(command, b"");
@@ -366,6 +388,8 @@ fn arguments_are_accepted_up_to_their_limits() {
         ("--rate max", "--rate NaN"),
         ("--rate 100000000", "--rate 100000001"),
         ("--concurrency 100000", "--concurrency 100001"),
+        ("--node-count 100", "--node-count 101"),
+        ("--node-count 1", "--node-count 0"),
         ("--rounds 1000", "--rounds 1001"),
         ("--time-limit 1ms", "--time-limit 0"),
         (&"--rate 1 ".repeat(32), &"--rate 1 ".repeat(33)),

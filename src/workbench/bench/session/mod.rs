@@ -1,21 +1,22 @@
-//! The event loop that sends loads to one process. All times count from the start of the process.
+//! The event loop that sends loads to one node or cluster. All times count from its start.
+
+mod quiet;
 
 use std::ops::Range;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use super::burst::Burst;
-use super::clients::Response;
+use super::clients::{Purpose, Response};
 use super::error::{Error, NodeError};
-use super::measurement::Measurement;
-use super::network::Network;
+use super::measurement::{Measurement, add_each};
+use super::network::{INBOX_MAX, Network};
 use super::pacer::{Due, Pacer};
 use super::probe::{LATENCY_MAX, Probe, Times};
-use super::process::Process;
+use super::process::{self, Process};
 use super::settings::{Load, Observer, Settings};
-use super::traffic::Traffic;
-use super::usage::driver_cpu;
-use crate::wire::error::ErrorCode;
+use super::traffic::{Mix, Traffic};
+use super::usage::{Usage, driver_cpu};
 
 /// Minimum timeout of `init`, which includes the start of the program.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,52 +43,67 @@ const BURST_TIME: Duration = Duration::from_millis(10);
 const BURST_TIME_MAX: Duration = Duration::from_millis(30);
 
 pub(super) struct Session<'a> {
-    process: Process<'a>,
+    processes: Vec<Process<'a>>,
     network: Network,
+    mix: Mix,
     observer: &'a dyn Observer,
     started: Instant,
     timeout: Duration,
     next_tick: Duration,
-    /// The last time at which the node had no room for requests.
+    /// The last time at which a node had no room for requests.
     blocked_at: Duration,
     requests_left: u64,
     allows_bursts: bool,
 }
 
 impl<'a> Session<'a> {
-    /// Initialises the node, and waits until a request succeeds.
+    /// Initialises the nodes, and waits until a request succeeds at each one.
     pub(super) fn start(
-        process: Process<'a>,
+        processes: Vec<Process<'a>>,
         settings: &Settings,
         observer: &'a dyn Observer,
     ) -> Result<Self, Error> {
+        let network = Network::new(Traffic::new(settings));
         let mut session = Self {
-            process,
-            network: Network::new(Traffic::new(settings.mix, settings.rpcs.clone(), settings.echo_size)),
+            processes,
+            mix: settings.mix,
             observer,
             started: Instant::now(),
             timeout: settings.timeout.max(INIT_TIMEOUT),
             next_tick: Duration::ZERO,
             blocked_at: Duration::ZERO,
             requests_left: settings.mix.requests_per_process(),
-            allows_bursts: !settings.mix.follows_responses(),
+            allows_bursts: !settings.mix.follows_responses() && !network.is_cluster(),
+            network,
         };
-        session.round_trip()?;
+
+        // Each node gets `init` before any message of another node.
+        let now = session.now();
+        for node in 0..settings.node_count() {
+            session.network.send_to(node, Purpose::Init, now, now);
+        }
+        while session.network.pending().len() > 0 {
+            session.exchange(Due::Never, |_| {})?;
+        }
 
         session.timeout = settings.timeout;
-        session.wait_for_success()?;
+        for node in 0..settings.node_count() {
+            session.wait_for_success(node)?;
+        }
+        session.network.on_nodes_ready();
         Ok(session)
     }
 
-    /// Whether further loads need a new process.
+    /// Whether further loads need new processes.
     pub(super) const fn is_exhausted(&self) -> bool {
         self.requests_left == 0
     }
 
-    /// Sends the measurement's load for `duration`, or until the session is exhausted.
+    /// Sends the measurement's load for `duration`, or until the session is exhausted. Then waits until a cluster is quiet.
     pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
-        let lines_before = self.process.stderr_lines()?;
-        let usage_before = self.process.usage();
+        let lines_before = self.stderr_lines()?;
+        let sent_before = self.network.sent().to_vec();
+        let usage_before = self.usage();
         if measurement.load == Load::Flood && self.allows_bursts {
             self.run_flood(duration, measurement)?;
         } else {
@@ -97,16 +113,32 @@ impl<'a> Session<'a> {
             })?;
         }
 
-        if let Some((before, after)) = usage_before.zip(self.process.usage()) {
-            *measurement.current.node_cpu.get_or_insert_default() += after.cpu.saturating_sub(before.cpu);
-            measurement.peak_bytes = measurement.peak_bytes.max(Some(after.peak_bytes));
+        let mut check_cpu = vec![Duration::ZERO; self.processes.len()];
+        if self.network.is_cluster() {
+            self.wait_until_quiet(measurement, &mut check_cpu)?;
+            let sent = self.network.sent().iter().zip(sent_before).map(|(after, before)| after - before);
+            add_each(&mut measurement.current.sent, sent);
         }
-        measurement.stderr_lines += self.process.stderr_lines()? - lines_before;
+
+        if let Some((before, after)) = usage_before.zip(self.usage()) {
+            let used =
+                cpu_between(&before, &after).zip(check_cpu).map(|(cpu, check)| cpu.saturating_sub(check));
+            add_each(&mut measurement.current.node_cpu, used);
+            let peak_bytes = after.iter().map(|usage| usage.peak_bytes).sum();
+            measurement.peak_bytes = measurement.peak_bytes.max(Some(peak_bytes));
+        }
+        measurement.stderr_lines += self.stderr_lines()? - lines_before;
         Ok(())
     }
 
-    /// Checks the node's output for `duration`, without new requests.
-    pub(super) fn idle(&mut self, duration: Duration) -> Result<(), Error> {
+    /// Checks the output after the last load for `duration`. The requests of a backlog do not time out.
+    pub(super) fn linger(mut self, duration: Duration) -> Result<(), Error> {
+        self.timeout += duration + self.now();
+        self.idle(duration)
+    }
+
+    /// Checks and delivers the output of the nodes for `duration`, without new requests.
+    fn idle(&mut self, duration: Duration) -> Result<(), Error> {
         let end = self.now() + duration;
         while self.now() < end {
             self.exchange(Due::At(end), |_| {})?;
@@ -118,31 +150,52 @@ impl<'a> Session<'a> {
         self.started.elapsed()
     }
 
-    fn wait_for_success(&mut self) -> Result<(), Error> {
-        let deadline = self.now() + self.timeout;
-        while let Some(code) = self.round_trip()? {
+    fn stderr_lines(&mut self) -> io::Result<u64> {
+        self.processes.iter_mut().map(Process::stderr_lines).sum()
+    }
+
+    /// The [usage](Process::usage) of each node.
+    fn usage(&mut self) -> Option<Vec<Usage>> {
+        self.processes.iter_mut().map(Process::usage).collect()
+    }
+
+    fn wait_for_success(&mut self, node: usize) -> Result<(), Error> {
+        // A refused write would make the later checks of a cluster fail.
+        let purpose = if self.network.is_cluster() { Purpose::Check } else { Purpose::Load };
+        let timeout = self.timeout;
+        let deadline = self.now() + timeout;
+        while let Some(code) =
+            self.round_trip(node, purpose, Duration::MAX)?.and_then(|response| response.error)
+        {
             if self.now() >= deadline {
-                return Err(NodeError::NoSuccess { code, timeout: self.timeout }.into());
+                return Err(Error::Node(node, NodeError::NoSuccess { code, timeout }));
             }
             self.idle(RETRY_INTERVAL)?;
         }
         Ok(())
     }
 
-    /// Sends one request that is not measured. Returns the error code of its response.
-    fn round_trip(&mut self) -> Result<Option<ErrorCode>, Error> {
+    /// Sends one request that is not measured. Returns its response, unless the deadline comes first.
+    fn round_trip(
+        &mut self,
+        node: usize,
+        purpose: Purpose,
+        deadline: Duration,
+    ) -> Result<Option<Response>, Error> {
         let now = self.now();
-        self.network.send_request(now, now);
+        self.network.send_to(node, purpose, now, now);
 
-        let mut error = None;
-        while self.network.pending().len() > 0 {
-            self.exchange(Due::Never, |response| error = response.error)?;
+        let mut result = None;
+        while result.is_none() && self.now() < deadline {
+            self.exchange(Due::At(deadline), |response| result = Some(response))?;
         }
-        Ok(error)
+        Ok(result)
     }
 
+    /// The clocks of the driver and of a single node.
     fn times(&self) -> Times {
-        Times { driver: driver_cpu(), node: self.process.known_usage().map_or(self.now(), |usage| usage.cpu) }
+        let node = self.processes[0].known_usage().map_or(self.now(), |usage| usage.cpu);
+        Times { driver: driver_cpu(), node }
     }
 
     /// Adds the duration of `run` and the driver's CPU time for it to the measurement.
@@ -196,8 +249,8 @@ impl<'a> Session<'a> {
 
         for (mut bytes, time) in burst.reads() {
             while !bytes.is_empty() {
-                bytes = self.process.replay(bytes)?;
-                self.deliver(time, |response| measurement.record_response(response))?;
+                bytes = self.processes[0].replay(bytes)?;
+                self.deliver(0, time, |response| measurement.record_response(response))?;
             }
         }
         // A wrong response explains more than the exit after it.
@@ -212,11 +265,12 @@ impl<'a> Session<'a> {
         let mut now = start;
         while !burst.is_over() && now < end {
             let sent = burst.send(now);
-            let written = self.process.write(sent)?;
+            let written = self.processes[0].write(sent)?;
             burst.on_written(written);
 
             let has_input = !burst.send(now).is_empty();
-            let count = self.process.read_into(burst.space(), end.saturating_sub(now), has_input)?;
+            process::wait(&mut self.processes, end.saturating_sub(now), |_| has_input)?;
+            let count = self.processes[0].read_into(burst.space())?;
             now = self.now();
             if count > 0 {
                 burst.on_read(count, now);
@@ -265,7 +319,7 @@ impl<'a> Session<'a> {
                 }
                 // Only a node that still responds gets here. A dropped request stays the oldest, and times out.
                 Some(oldest)
-                    if oldest.since > end + DRAIN_TIME
+                    if (oldest.since > end + DRAIN_TIME || self.network.has_overflowed())
                         && measurement.current.responses > 0
                         && drain_until.is_none() =>
                 {
@@ -288,7 +342,7 @@ impl<'a> Session<'a> {
         Ok(finished.saturating_sub(start))
     }
 
-    /// Puts due requests into the inbox while it has room. Returns when the next one is due.
+    /// Puts due requests into the inboxes while they have room. Returns when the next one is due.
     fn send_due_requests(&mut self, pacer: &mut Pacer, measurement: &mut Measurement) -> Due {
         let now = self.now();
         let late_before = now.saturating_sub(LATE);
@@ -324,32 +378,47 @@ impl<'a> Session<'a> {
         self.requests_left = 0;
     }
 
-    /// Writes once, waits at most until the next request is due, and handles the messages of one read.
-    fn exchange(&mut self, next: Due, on_response: impl FnMut(Response)) -> Result<(), Error> {
-        let inbox = self.network.inbox();
-        inbox.consume(self.process.write(inbox.waiting())?);
+    /// Writes once to each node, waits at most until the next request is due, and handles the messages of one read of each.
+    fn exchange(&mut self, next: Due, mut on_response: impl FnMut(Response)) -> Result<(), Error> {
+        for (process, inbox) in self.processes.iter_mut().zip(self.network.inboxes()) {
+            inbox.consume(process.write(inbox.waiting())?);
+        }
 
         let is_blocked = !self.network.has_room();
         let wait = match next {
             Due::At(due) if !is_blocked => self.wait_before(due).min(TICK),
             _ => TICK,
         };
-        let bytes_read = self.process.read(wait, !self.network.inbox().is_empty())?;
+        let inboxes = self.network.inboxes();
+        process::wait(&mut self.processes, wait, |node| !inboxes[node].is_empty())?;
 
-        let now = self.now();
+        let mut bytes_read = 0;
+        let mut read_at = None;
+        for node in 0..self.processes.len() {
+            let count = self.processes[node].read()?;
+            if count > 0 {
+                bytes_read += count;
+                self.deliver(node, *read_at.insert(self.now()), &mut on_response)?;
+            }
+        }
+
+        let now = read_at.unwrap_or_else(|| self.now());
         if is_blocked {
             self.blocked_at = now;
         }
-        self.deliver(now, on_response)?;
-
         self.batch_output(bytes_read);
         self.tick(now)
     }
 
-    /// Delivers the messages of the last read, which was at `now`.
-    fn deliver(&mut self, now: Duration, mut on_response: impl FnMut(Response)) -> Result<(), NodeError> {
-        self.process.for_each_message(|message| {
-            if let Some(response) = self.network.deliver(message, now)? {
+    /// Delivers the messages of a node's last read, which was at `now`.
+    fn deliver(
+        &mut self,
+        node: usize,
+        now: Duration,
+        mut on_response: impl FnMut(Response),
+    ) -> Result<(), Error> {
+        self.processes[node].for_each_message(|message| {
+            if let Some(response) = self.network.deliver(node, message, now)? {
                 on_response(response);
             }
             Ok(())
@@ -366,13 +435,14 @@ impl<'a> Session<'a> {
         time_left.max(Duration::from_micros(1))
     }
 
-    /// Lets the output of a busy node accumulate.
+    /// Lets the output of a busy node accumulate. In a cluster, this would delay the messages between nodes.
     fn batch_output(&self, bytes_read: usize) {
         const SHORT_READ: usize = 4096;
         const LONG_QUEUE: usize = 1024;
         const PAUSE: Duration = Duration::from_micros(100);
 
-        if (1..SHORT_READ).contains(&bytes_read) && self.network.pending().len() >= LONG_QUEUE {
+        let is_busy = self.network.pending().len() >= LONG_QUEUE;
+        if (1..SHORT_READ).contains(&bytes_read) && is_busy && !self.network.is_cluster() {
             // A node that writes single lines would spend CPU time on waking the driver for each one.
             thread::sleep(PAUSE);
         }
@@ -387,13 +457,22 @@ impl<'a> Session<'a> {
         self.observer.on_tick()?;
 
         let timeout = self.timeout;
-        match self.network.pending().oldest() {
-            Some(oldest) if now > oldest.since + timeout => {
-                Err(NodeError::Missing { kind: oldest.rpc.request, msg_id: oldest.msg_id, timeout }.into())
-            }
-            _ => Ok(()),
-        }
+        let Some(oldest) = self.network.pending().oldest().filter(|oldest| now > oldest.since + timeout)
+        else {
+            return Ok(());
+        };
+        let error = if self.network.has_overflowed() {
+            NodeError::Overflow { limit: INBOX_MAX }
+        } else {
+            NodeError::Missing { kind: oldest.request.rpc.request, msg_id: oldest.msg_id, timeout }
+        };
+        Err(Error::Node(oldest.request.node.into(), error))
     }
+}
+
+/// Returns the CPU time that each node has used between two readings.
+fn cpu_between(before: &[Usage], after: &[Usage]) -> impl ExactSizeIterator<Item = Duration> {
+    before.iter().zip(after).map(|(before, after)| after.cpu.saturating_sub(before.cpu))
 }
 
 #[cfg(all(test, target_os = "linux"))]
@@ -404,7 +483,6 @@ mod tests {
     use crate::workbench::bench::pacer::WINDOW_MAX;
     use crate::workbench::bench::process::spawn;
     use crate::workbench::bench::settings::NoObserver;
-    use crate::workbench::bench::traffic::Mix;
     use crate::workbench::driver::program::Program;
     use crate::workbench::driver::stderr_log::StderrLog;
 
@@ -431,19 +509,11 @@ mod tests {
             logs: folder.clone(),
             shows_stderr: false,
         };
-        let settings = Settings {
-            mix: Mix::Echo,
-            rpcs: Mix::Echo.workload().rpcs(),
-            echo_size: 100,
-            loads: Vec::new(),
-            time_limit: MINUTE,
-            rounds: 1,
-            timeout: MINUTE,
-        };
+        let settings = Settings::of_echo(Mix::Echo.workload().rpcs()[0], MINUTE, MINUTE);
 
         let mut log = StderrLog::open(&program, 0, 1000).unwrap();
-        let process = Process::new(spawn(&program).unwrap(), &mut log).unwrap();
-        let mut session = Session::start(process, &settings, &NoObserver).unwrap();
+        let process = Process::new(0, spawn(&program, 0).unwrap(), &mut log).unwrap();
+        let mut session = Session::start(vec![process], &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
         let result = run(&mut session);
         fs::remove_dir_all(folder).unwrap();
@@ -483,7 +553,7 @@ mod tests {
         {
             let measurement = flood(name, length, script).unwrap();
             assert_eq!(
-                (measurement.current.responses, measurement.latency_nanos.len()),
+                (measurement.current.responses, measurement.current_latency_nanos.len()),
                 (REQUESTS, REQUESTS)
             );
         }

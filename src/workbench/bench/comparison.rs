@@ -1,0 +1,151 @@
+//! Compares each further program with the first one. The names of the fields are those of `--json`.
+//!
+//! The two turns of a round are close in time, so their ratio cancels a drift of the machine. The result is the geometric mean
+//! of these ratios. Its interval is Student's t interval of their logarithms.
+
+use serde::Serialize;
+use statrs::distribution::{ContinuousCDF as _, StudentsT};
+use statrs::statistics::Statistics as _;
+
+use super::figures::{LoadFigures, ProgramFigures};
+use super::measurement::Round;
+use super::settings::Load;
+use crate::workbench::text::format::{counted, significant};
+
+/// The quantile of a two-sided interval of 95 %.
+const QUANTILE: f64 = 0.975;
+
+/// The figures of a program under one load, divided by those of the first program.
+#[derive(Serialize)]
+pub(super) struct Comparison {
+    pub program: String,
+    #[serde(flatten)]
+    pub load: Load,
+    pub rounds: usize,
+    pub messages_per_second: Option<Ratio>,
+    pub cpu_us_per_message: Option<Ratio>,
+    /// `None` for a flood, whose latency depends on the length of the driver's queue.
+    pub median_latency: Option<Ratio>,
+    /// Whether one of the two clusters was stopped before it was quiet.
+    pub backlog: bool,
+}
+
+#[derive(Serialize)]
+pub(super) struct Ratio {
+    #[serde(rename = "ratio")]
+    pub mean: f64,
+    /// The bounds of the 95 % interval. `None` after one round.
+    pub interval: Option<[f64; 2]>,
+    /// The ratio of each round.
+    pub rounds: Vec<f64>,
+}
+
+/// Returns a comparison for each further program, and each load that it shares with the first one.
+pub(super) fn compare(programs: &[ProgramFigures]) -> Vec<Comparison> {
+    let Some((first, others)) = programs.split_first() else { return Vec::new() };
+    let mut comparisons = Vec::new();
+    for other in others {
+        let shared = other.loads.iter().zip(&first.loads).filter(|(figures, base)| figures.load == base.load);
+        comparisons.extend(shared.map(|(figures, base)| Comparison::new(&other.program, figures, base)));
+    }
+    comparisons
+}
+
+impl Comparison {
+    fn new(program: &str, figures: &LoadFigures, base: &LoadFigures) -> Self {
+        let ratio = |figure: fn(&Round) -> Option<f64>| {
+            let pairs = figures.rounds.iter().zip(&base.rounds);
+            Ratio::new(
+                pairs.map(|(round, base)| Some(figure(round)? / figure(base)?)).collect::<Option<_>>()?,
+            )
+        };
+        Self {
+            program: program.to_owned(),
+            load: figures.load,
+            rounds: figures.rounds.len(),
+            messages_per_second: ratio(|round| Some(round.throughput())),
+            cpu_us_per_message: ratio(Round::cpu_micros),
+            median_latency: ratio(|round| Some(round.median_latency.as_secs_f64()))
+                .filter(|_| figures.load != Load::Flood),
+            backlog: figures.has_backlog() || base.has_backlog(),
+        }
+    }
+
+    /// Returns a sentence for each ratio. `unit` is that of [`ProgramFigures::unit`].
+    pub(super) fn sentences(&self, unit: &str) -> Vec<String> {
+        let ratios = [
+            (&self.messages_per_second, format!("{unit}s/s")),
+            (&self.cpu_us_per_message, format!("CPU/{unit}")),
+            (&self.median_latency, "median latency".to_owned()),
+        ];
+        let sentence = |(ratio, name): (&Option<Ratio>, String)| {
+            let ratio = ratio.as_ref()?;
+            let start =
+                format!("{}: {} has {} × the {name}", self.load, self.program, significant(ratio.mean));
+            let Some([low, high]) = ratio.interval else {
+                return Some(format!("{start} (an interval needs two rounds or more)"));
+            };
+            let end = if (low..=high).contains(&1.0) { ": no difference was measured" } else { "" };
+            let rounds = counted(self.rounds, "round");
+            Some(format!(
+                "{start} (95 % interval: {} to {}, {rounds}){end}",
+                significant(low),
+                significant(high)
+            ))
+        };
+        ratios.into_iter().filter_map(sentence).collect()
+    }
+}
+
+impl Ratio {
+    /// Returns `None` if a figure of a round is zero.
+    #[expect(clippy::cast_precision_loss, reason = "there are few rounds")]
+    pub(super) fn new(rounds: Vec<f64>) -> Option<Self> {
+        if !rounds.iter().all(|ratio| ratio.is_normal()) {
+            return None;
+        }
+        let logarithms = || rounds.iter().map(|ratio| ratio.ln());
+        let (mean, count) = (logarithms().mean(), rounds.len() as f64);
+        let interval = StudentsT::new(0.0, 1.0, count - 1.0).ok().map(|distribution| {
+            let margin = distribution.inverse_cdf(QUANTILE) * logarithms().std_dev() / count.sqrt();
+            [(mean - margin).exp(), (mean + margin).exp()]
+        });
+        Some(Self { mean: mean.exp(), interval, rounds })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The logarithms are 1, 2 and 3, so the deviation is 1. Tables of Student's t have 4.303 for two degrees of freedom.
+    #[test]
+    fn the_interval_agrees_with_a_table() {
+        let ratio = Ratio::new([1.0, 2.0, 3.0].map(f64::exp).into()).unwrap();
+        let [low, high] = ratio.interval.unwrap().map(f64::ln);
+        let margin = 4.303 / 3_f64.sqrt();
+        for (found, expected) in [(ratio.mean.ln(), 2.0), (low, 2.0 - margin), (high, 2.0 + margin)] {
+            assert!((found - expected).abs() < 1e-3, "{found} is not {expected}");
+        }
+    }
+
+    #[test]
+    fn about_95_of_100_intervals_contain_the_true_ratio() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let mut figure = || 1.0 + 0.3 * rng.f64();
+        let mut contains = || {
+            let ratio = Ratio::new((0..20).map(|_| 1.2 * figure() / figure()).collect()).unwrap();
+            ratio.interval.is_some_and(|[low, high]| (low..high).contains(&1.2))
+        };
+        let count = (0..2000).filter(|_| contains()).count();
+        assert!((1870..1930).contains(&count), "{count}");
+    }
+
+    #[test]
+    fn one_round_has_no_interval_and_a_zero_has_no_ratio() {
+        assert_eq!(Ratio::new(vec![2.0]).unwrap().interval, None);
+        for broken in [0.0, f64::INFINITY, f64::NAN] {
+            assert!(Ratio::new(vec![1.0, broken]).is_none());
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Decides whether the first program needs too much more CPU time than the others.
+
+use super::comparison::Comparison;
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::counted;
+
+/// An unclear comparison is measured at most this many times in total.
+const MEASUREMENTS_MAX: usize = 5;
+
+/// Fewer rounds decide nothing, because they can be close together by chance.
+const ROUNDS_MIN: usize = 5;
+
+/// The value of `--max-slowdown`.
+#[derive(Clone, Copy)]
+pub(crate) struct MaxSlowdown {
+    pub percent: f64,
+}
+
+impl MaxSlowdown {
+    /// Invalid if one comparison is beyond the limit. Valid if all are within it.
+    pub(super) fn verdict(self, comparisons: &[Comparison]) -> Verdict {
+        comparisons.iter().map(|comparison| self.verdict_of(comparison)).max().unwrap_or(Verdict::Unknown)
+    }
+
+    /// Whether further rounds can decide, and are allowed. One measurement has `rounds`.
+    pub(super) fn needs_more(self, comparisons: &[Comparison], rounds: u32) -> bool {
+        let can_decide = |comparison: &Comparison| {
+            self.verdict_of(comparison) == Verdict::Unknown
+                && !comparison.backlog
+                && comparison.cpu_us_per_message.is_some()
+                && comparison.rounds < MEASUREMENTS_MAX * rounds as usize
+        };
+        self.verdict(comparisons) == Verdict::Unknown && comparisons.iter().any(can_decide)
+    }
+
+    /// Explains the verdict of one comparison. `first` is the name of the first program.
+    pub(super) fn sentence(self, first: &str, comparison: &Comparison) -> String {
+        let Comparison { load, program, rounds, .. } = comparison;
+        let Some((mean, [low, high])) = slowdown(comparison) else {
+            return format!(
+                "{load}: unknown: the CPU time of {first} or {program} was not measured in each round"
+            );
+        };
+        let result = match self.verdict_of(comparison) {
+            Verdict::Valid => "within the limit".to_owned(),
+            Verdict::Invalid => "TOO SLOW".to_owned(),
+            Verdict::Unknown if comparison.backlog => "unknown, because a backlog remained".to_owned(),
+            Verdict::Unknown => {
+                format!(
+                    "unknown after {}; raise --time-limit, or use an idle machine",
+                    counted(*rounds, "round")
+                )
+            }
+        };
+        format!(
+            "{load}: {first} needs {mean:+.1} % CPU time compared with {program} \
+             (95 % interval: {low:+.1} to {high:+.1} %): {result}"
+        )
+    }
+
+    fn verdict_of(self, comparison: &Comparison) -> Verdict {
+        match slowdown(comparison).filter(|_| comparison.rounds >= ROUNDS_MIN && !comparison.backlog) {
+            Some((_, [low, _])) if low > self.percent => Verdict::Invalid,
+            Some((_, [_, high])) if high <= self.percent => Verdict::Valid,
+            _ => Verdict::Unknown,
+        }
+    }
+}
+
+/// Returns the percentage by which the first program needs more CPU time, and its interval.
+fn slowdown(comparison: &Comparison) -> Option<(f64, [f64; 2])> {
+    let percent = |ratio: f64| 100.0 * (ratio.recip() - 1.0);
+    let ratio = comparison.cpu_us_per_message.as_ref()?;
+    let [low, high] = ratio.interval?;
+    Some((percent(ratio.mean), [percent(high), percent(low)]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::bench::comparison::Ratio;
+    use crate::workbench::bench::settings::Load;
+
+    const LIMIT: MaxSlowdown = MaxSlowdown { percent: 5.0 };
+
+    /// The first program needs these two multiples of the other's CPU time, in turns.
+    fn comparison(multiples: [f64; 2], rounds: usize) -> Comparison {
+        Comparison {
+            program: "other".to_owned(),
+            load: Load::Flood,
+            rounds,
+            messages_per_second: None,
+            cpu_us_per_message: Ratio::new(
+                multiples.map(f64::recip).into_iter().cycle().take(rounds).collect(),
+            ),
+            median_latency: None,
+            backlog: false,
+        }
+    }
+
+    #[test]
+    fn only_a_whole_interval_decides() {
+        for (multiples, rounds, verdict) in [
+            ([0.5, 0.6], 10, Verdict::Valid),
+            ([1.03, 1.04], 10, Verdict::Valid),
+            ([1.06, 1.07], 10, Verdict::Invalid),
+            ([0.9, 1.15], 10, Verdict::Unknown),
+            ([1.0, 1.2], 10, Verdict::Unknown),
+            ([1.0, 1.0], ROUNDS_MIN - 1, Verdict::Unknown),
+        ] {
+            assert_eq!(LIMIT.verdict(&[comparison(multiples, rounds)]), verdict, "{multiples:?}");
+        }
+    }
+
+    #[test]
+    fn the_worst_comparison_decides_and_a_backlog_is_no_pass() {
+        let (fast, unclear, slow) = ([1.0, 1.01], [0.8, 1.3], [1.5, 1.6]);
+        let verdict = |all: [[f64; 2]; 2]| LIMIT.verdict(&all.map(|multiples| comparison(multiples, 10)));
+        assert_eq!(
+            [verdict([fast, unclear]), verdict([unclear, slow])],
+            [Verdict::Unknown, Verdict::Invalid]
+        );
+
+        let with_backlog = [Comparison { backlog: true, ..comparison(fast, 10) }];
+        assert_eq!(LIMIT.verdict(&with_backlog), Verdict::Unknown);
+        assert!(!LIMIT.needs_more(&with_backlog, 10));
+    }
+
+    #[test]
+    fn an_unclear_comparison_is_measured_five_times() {
+        let needs_more = |rounds| LIMIT.needs_more(&[comparison([0.8, 1.35], rounds)], 10);
+        assert_eq!([10, 40, 50].map(needs_more), [true, true, false]);
+    }
+}
