@@ -3,11 +3,11 @@
 //! Writing a request and checking its response take longer than a fast node needs. In a burst, the driver only copies bytes.
 //!
 //! The wait for pending responses before the first burst is measured, but the time between two bursts is not.
-//! `BURST_TIME` in `session.rs` sets the length of a burst, and the constants of this module limit it.
+//! `BURST_TIME` in `session/mod.rs` sets the length of a burst, and the constants of this module limit it.
 //!
 //! Bursts start when two conditions hold. The driver has used more than half as much CPU time as the node; without `/proc`,
 //! real time counts as the node's CPU time. And the last 50 ms had at least 8,192 responses, none of them slower than 20 ms.
-//! A node that has sent a message to a service or to itself gets no bursts. Neither does `kafka`, whose requests depend on
+//! A cluster gets no bursts, nor does a node that has sent a message to a service or to itself. Neither does `kafka`, whose requests depend on
 //! responses.
 //!
 //! If responses are missing 30 ms after the start of a burst, the flood continues without bursts until the conditions hold
