@@ -60,7 +60,7 @@ pub(crate) struct BenchArgs {
     /// Time for all loads and rounds of one program
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = positive_seconds)]
     time_limit: Duration,
-    /// Number of turns of each program, each with new processes [default: 1; with --against 20, or 10 for a cluster]
+    /// Number of turns of each program, each with new processes [default: 1; with --against 20, for a cluster 10, and for the default loads 5]
     #[arg(long, value_name = "COUNT", value_parser = whole_number::<u32>(1..=1000))]
     rounds: Option<u32>,
     /// Time after which the response to the oldest pending request is missing, and a busy cluster has a backlog
@@ -125,8 +125,11 @@ impl BenchArgs {
         }
 
         let count = self.node_count;
+        let loads = self.loads()?;
         let default_rounds = match (others, count) {
             (0, _) => 1,
+            // Seven loads share each turn.
+            _ if loads.is_empty() => 5,
             (_, 1) => 20,
             _ => 10,
         };
@@ -135,7 +138,7 @@ impl BenchArgs {
             rpcs: self.workload.workload().rpcs(),
             echo_size: self.size.unwrap_or(*ECHO_SIZES.start()),
             neighbours: (0..count).map(|node| Topology::default().neighbours(node, count)).collect(),
-            loads: self.loads()?,
+            loads,
             time_limit: self.time_limit,
             rounds: self.rounds.unwrap_or(default_rounds),
             timeout: self.timeout,

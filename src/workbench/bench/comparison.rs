@@ -15,6 +15,9 @@ use crate::workbench::text::format::{counted, significant};
 /// The quantile of a two-sided interval of 95 %.
 const QUANTILE: f64 = 0.975;
 
+/// The shares of errors of equal programs differ by less than this.
+const ERROR_SHARE_MARGIN: f64 = 0.05;
+
 /// The figures of a program under one load, divided by those of the first program.
 #[derive(Serialize)]
 pub(super) struct Comparison {
@@ -28,6 +31,9 @@ pub(super) struct Comparison {
     pub median_latency: Option<Ratio>,
     /// Whether one of the two clusters was stopped before it was quiet.
     pub backlog: bool,
+    /// Whether the first program had clearly more errors, which can be cheaper than successes.
+    #[serde(skip)]
+    pub has_more_errors: bool,
 }
 
 #[derive(Serialize)]
@@ -68,6 +74,7 @@ impl Comparison {
             median_latency: ratio(|round| Some(round.median_latency.as_secs_f64()))
                 .filter(|_| figures.load != Load::Flood),
             backlog: figures.has_backlog() || base.has_backlog(),
+            has_more_errors: error_share(base) > error_share(figures) + ERROR_SHARE_MARGIN,
         }
     }
 
@@ -93,8 +100,15 @@ impl Comparison {
                 significant(high)
             ))
         };
-        ratios.into_iter().filter_map(sentence).collect()
+        let caveat =
+            self.backlog.then(|| format!("{}: a backlog remained, so these ratios can mislead", self.load));
+        ratios.into_iter().filter_map(sentence).chain(caveat).collect()
     }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
+fn error_share(figures: &LoadFigures) -> f64 {
+    figures.errors as f64 / figures.responses as f64
 }
 
 impl Ratio {

@@ -46,6 +46,8 @@ pub(super) struct Measurement {
 pub(crate) struct Round {
     pub responses: u64,
     pub elapsed: Duration,
+    /// The time after `elapsed` until a cluster was quiet.
+    pub waited: Duration,
     /// The CPU time of each node. Empty if the system cannot measure it.
     pub node_cpu: Vec<Duration>,
     pub driver_cpu: Duration,
@@ -105,7 +107,7 @@ impl Measurement {
 impl Round {
     /// Returns the responses per second.
     pub(super) fn throughput(&self) -> f64 {
-        self.responses as f64 / self.elapsed.as_secs_f64()
+        self.responses as f64 / (self.elapsed + self.waited).as_secs_f64()
     }
 
     /// Returns the part of one core that the driver has used.

@@ -101,6 +101,11 @@ impl<'a> Process<'a> {
         Ok(self.stderr_lines)
     }
 
+    /// Whether the pipe of stdin has bytes. Only Linux reports them to the writer.
+    pub(super) fn has_unread_input(&self) -> bool {
+        rustix::io::ioctl_fionread(&self.stdin).is_ok_and(|bytes| bytes > 0)
+    }
+
     /// Writes as many bytes as the pipe has room for. Returns their number.
     pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if bytes.is_empty() {

@@ -127,7 +127,7 @@ impl<'a> Runner<'a> {
                 time_until(end_of_turn)
             };
         }
-        session.linger(LINGER_TIME)
+        session.idle(LINGER_TIME)
     }
 
     fn figures(&self) -> ProgramFigures {

@@ -26,7 +26,7 @@ impl MaxSlowdown {
     pub(super) fn needs_more(self, comparisons: &[Comparison], rounds: u32) -> bool {
         let can_decide = |comparison: &Comparison| {
             self.verdict_of(comparison) == Verdict::Unknown
-                && !comparison.backlog
+                && obstacle(comparison).is_none()
                 && comparison.cpu_us_per_message.is_some()
                 && comparison.rounds < MEASUREMENTS_MAX * rounds as usize
         };
@@ -44,13 +44,15 @@ impl MaxSlowdown {
         let result = match self.verdict_of(comparison) {
             Verdict::Valid => "within the limit".to_owned(),
             Verdict::Invalid => "TOO SLOW".to_owned(),
-            Verdict::Unknown if comparison.backlog => "unknown, because a backlog remained".to_owned(),
-            Verdict::Unknown => {
-                format!(
-                    "unknown after {}; raise --time-limit, or use an idle machine",
-                    counted(*rounds, "round")
-                )
-            }
+            Verdict::Unknown => obstacle(comparison).map_or_else(
+                || {
+                    format!(
+                        "unknown after {}; raise --time-limit, or use an idle machine",
+                        counted(*rounds, "round")
+                    )
+                },
+                |obstacle| format!("unknown, because {obstacle}"),
+            ),
         };
         format!(
             "{load}: {first} needs {mean:+.1} % CPU time compared with {program} \
@@ -61,9 +63,20 @@ impl MaxSlowdown {
     fn verdict_of(self, comparison: &Comparison) -> Verdict {
         match slowdown(comparison).filter(|_| comparison.rounds >= ROUNDS_MIN && !comparison.backlog) {
             Some((_, [low, _])) if low > self.percent => Verdict::Invalid,
-            Some((_, [_, high])) if high <= self.percent => Verdict::Valid,
+            Some((_, [_, high])) if high <= self.percent && obstacle(comparison).is_none() => Verdict::Valid,
             _ => Verdict::Unknown,
         }
+    }
+}
+
+/// Returns why the CPU times cannot show that the first program is fast enough.
+const fn obstacle(comparison: &Comparison) -> Option<&'static str> {
+    if comparison.backlog {
+        Some("a backlog remained")
+    } else if comparison.has_more_errors {
+        Some("it responded with more errors, which can be cheaper")
+    } else {
+        None
     }
 }
 
@@ -95,6 +108,7 @@ mod tests {
             ),
             median_latency: None,
             backlog: false,
+            has_more_errors: false,
         }
     }
 
@@ -113,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_comparison_decides_and_a_backlog_is_no_pass() {
+    fn the_worst_comparison_decides_and_unequal_work_is_no_pass() {
         let (fast, unclear, slow) = ([1.0, 1.01], [0.8, 1.3], [1.5, 1.6]);
         let verdict = |all: [[f64; 2]; 2]| LIMIT.verdict(&all.map(|multiples| comparison(multiples, 10)));
         assert_eq!(
@@ -124,6 +138,10 @@ mod tests {
         let with_backlog = [Comparison { backlog: true, ..comparison(fast, 10) }];
         assert_eq!(LIMIT.verdict(&with_backlog), Verdict::Unknown);
         assert!(!LIMIT.needs_more(&with_backlog, 10));
+        assert_eq!(
+            LIMIT.verdict(&[Comparison { has_more_errors: true, ..comparison(fast, 10) }]),
+            Verdict::Unknown
+        );
     }
 
     #[test]

@@ -154,7 +154,10 @@ fn longest_wait(program: &ProgramFigures) -> Option<String> {
 
 fn memory(program: &ProgramFigures) -> String {
     match program.peak_memory_bytes {
-        Some(bytes) => format!("peak memory: {} MiB", brief(bytes as f64 / f64::from(1 << 20))),
+        Some(bytes) => {
+            let scope = if clusters(program).next().is_some() { ", the sum over all nodes" } else { "" };
+            format!("peak memory: {} MiB{scope}", brief(bytes as f64 / f64::from(1 << 20)))
+        }
         None => "CPU and memory are not measured: this needs Linux's /proc".to_owned(),
     }
 }

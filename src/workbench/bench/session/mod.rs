@@ -103,7 +103,7 @@ impl<'a> Session<'a> {
     pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
         let lines_before = self.stderr_lines()?;
         let sent_before = self.network.sent().to_vec();
-        let usage_before = self.usage();
+        let usage_before = self.usage()?;
         if measurement.load == Load::Flood && self.allows_bursts {
             self.run_flood(duration, measurement)?;
         } else {
@@ -115,12 +115,12 @@ impl<'a> Session<'a> {
 
         let mut check_cpu = vec![Duration::ZERO; self.processes.len()];
         if self.network.is_cluster() {
-            self.wait_until_quiet(measurement, &mut check_cpu)?;
+            check_cpu = self.wait_until_quiet(measurement)?;
             let sent = self.network.sent().iter().zip(sent_before).map(|(after, before)| after - before);
             add_each(&mut measurement.current.sent, sent);
         }
 
-        if let Some((before, after)) = usage_before.zip(self.usage()) {
+        if let Some((before, after)) = usage_before.zip(self.usage()?) {
             let used =
                 cpu_between(&before, &after).zip(check_cpu).map(|(cpu, check)| cpu.saturating_sub(check));
             add_each(&mut measurement.current.node_cpu, used);
@@ -131,14 +131,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Checks the output after the last load for `duration`. The requests of a backlog do not time out.
-    pub(super) fn linger(mut self, duration: Duration) -> Result<(), Error> {
-        self.timeout += duration + self.now();
-        self.idle(duration)
-    }
-
     /// Checks and delivers the output of the nodes for `duration`, without new requests.
-    fn idle(&mut self, duration: Duration) -> Result<(), Error> {
+    pub(super) fn idle(&mut self, duration: Duration) -> Result<(), Error> {
         let end = self.now() + duration;
         while self.now() < end {
             self.exchange(Due::At(end), |_| {})?;
@@ -155,8 +149,16 @@ impl<'a> Session<'a> {
     }
 
     /// The [usage](Process::usage) of each node.
-    fn usage(&mut self) -> Option<Vec<Usage>> {
-        self.processes.iter_mut().map(Process::usage).collect()
+    fn usage(&mut self) -> Result<Option<Vec<Usage>>, Error> {
+        let mut usage = Vec::new();
+        for node in 0..self.processes.len() {
+            usage.push(self.processes[node].usage());
+            // The search for the processes of all nodes could delay heartbeats until an election starts.
+            if self.network.is_cluster() && !self.is_exhausted() {
+                self.exchange(Due::At(Duration::ZERO), |_| {})?;
+            }
+        }
+        Ok(usage.into_iter().collect())
     }
 
     fn wait_for_success(&mut self, node: usize) -> Result<(), Error> {

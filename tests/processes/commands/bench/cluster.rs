@@ -64,7 +64,6 @@ fn postponed_gossip_counts_for_its_sender() {
     };
     let cluster = &first_load(&results)["cluster"];
     assert_eq!(cluster["backlog"], false);
-    assert!(number(&cluster["quiet_after_us"]) > 0.0, "{results}");
 
     let receivers = std::fs::read_to_string(bench.0.join("receivers")).unwrap();
     let messages = |figures: &Value| format!("{:.0}", 30.0 * number(&figures["messages_per_operation"]));
@@ -82,11 +81,29 @@ fn postponed_gossip_counts_for_its_sender() {
 fn the_wait_for_postponed_gossip_lowers_the_throughput() {
     let flags = "-w broadcast --node-count 2 --concurrency 1 --time-limit 0.02 --timeout 60";
     let sleep = "if kind == 'broadcast': __import__('time').sleep(0.005)";
-    let Some((_, results)) = gossip("throughput", flags, &["1", sleep]) else { return };
+    let Some((_, results)) = gossip("throughput", flags, &["2", sleep]) else { return };
     let load = first_load(&results);
-    // A slow machine can only make this longer.
-    let seconds = number(&load["responses"]) / number(&load["messages_per_second"]["median"]);
-    assert!(seconds > 0.5, "{results}");
+    let micros = 1e6 * number(&load["responses"]) / number(&load["messages_per_second"]["median"]);
+    let waited = number(&load["cluster"]["quiet_after_us"]);
+    assert!(waited > 20_000.0 && micros > waited + 10_000.0, "{results}");
+}
+
+#[test]
+fn work_that_only_the_last_read_causes_counts() {
+    // Each broadcast costs 10 ms of CPU time at the next read. No read follows the last ones.
+    let code = "
+import time
+if kind == 'init': debt = 0
+if kind == 'broadcast': debt += 0.01; print(file=open('broadcasts', 'a'))
+if kind == 'read':
+    end, debt = time.process_time() + debt, 0
+    while time.process_time() < end: pass";
+    let Some((bench, results)) = gossip("lazy", &format!("{LOAD} --timeout 60"), &["0", code]) else {
+        return;
+    };
+    let broadcasts = u32::try_from(std::fs::read(bench.0.join("broadcasts")).unwrap().len()).unwrap();
+    let cpu = &first_load(&results)["cpu_us_per_message"]["median"];
+    assert!(lacks(Need::Proc) || 30.0 * number(cpu) > 9000.0 * f64::from(broadcasts), "{results}");
 }
 
 #[test]
