@@ -57,6 +57,19 @@ fn a_process_that_continues_after_info_does_not_order_the_completions_of_others(
 }
 
 #[test]
+fn an_indeterminate_transaction_without_an_invocation_stays_in_its_session() {
+    // The append of 2 follows that of 1 in its session, but precedes it in the list.
+    let history = "{:process 0 :type :ok :f :txn :value [[:append 1 1]] :time 1000000}
+{:process 0 :type :info :f :txn :value [[:append 1 2]] :time 2000000}
+{:process 0 :type :ok :f :txn :value [[:append 2 1]] :time 3000000}
+{:process 1 :type :ok :f :txn :value [[:r 1 [2 1]]] :time 4000000}
+";
+    let args = ["check", "-w", "txn-list-append", "--consistency-models", "strong-session-serializable", "-"];
+    let (status, stdout, stderr) = run_text(messenger(&args), history.as_bytes());
+    assert!(status == Some(1) && stdout.contains("G0-process"), "{stdout}{stderr}");
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn a_limit_of_the_process_gives_a_refusal_and_no_abort() {
     let limited = |limit: &str, input: &str, history: &str| {

@@ -39,10 +39,12 @@ pub(super) fn may_violate(versions: &Versions<'_>, model: Model) -> bool {
     }
 }
 
-/// Whether a transaction has read a key and then written it, and another one has written the key in between.
+/// Whether a transaction has read a list and then appended to it, and another one has appended in between.
+///
+/// Registers have only a partial order: a later write than the value read can also follow the transaction's own write.
+/// Two transactions that replace the same value are a lost update, which these models forbid.
 fn has_stale_update(versions: &Versions<'_>) -> bool {
     let history = versions.history;
-    // The versions of a register have no certain order.
     history.has_lists
         && (0..number(history.len())).any(|transaction| {
             let mut first_reads = HashMap::new();
@@ -127,6 +129,7 @@ fn has_cycle(graph: &Graph, class_max: Class) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::checker::rw_register::{self, Assumptions};
     use crate::workbench::checker::transactions::Transactions;
     use crate::workbench::checker::{Verdict, list_append};
 
@@ -172,6 +175,28 @@ mod tests {
             };
             let unknown: Vec<_> = Model::all().filter(is_unknown).map(Model::name).collect();
             assert_eq!(unknown.join(" "), expected, "{history:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_lost_update_of_a_register_is_a_stale_update() {
+        // The write of 3 follows that of 1, but can also follow that of 2.
+        let unordered = ["0-1: w 1 1", "2-100: r 1 1, w 1 2", "10-20: w 1 3"];
+        let lost = ["0-1: w 1 1", "2-100: r 1 1, w 1 2", "10-20: r 1 1, w 1 3"];
+        let by_time =
+            Assumptions { writes_follow_reads: false, sequential_keys: false, linearizable_keys: true };
+        for assumptions in [Assumptions::default(), by_time] {
+            for model in [Model::CursorStability, Model::UpdateAtomic] {
+                let verdicts = [unordered, lost].map(|history| {
+                    rw_register::check(
+                        &mut Transactions::over_registers().with(&history),
+                        &[model],
+                        assumptions,
+                    )
+                    .verdict
+                });
+                assert_eq!(verdicts, [Verdict::Valid, Verdict::Invalid], "{model:?} {assumptions:?}");
+            }
         }
     }
 }
