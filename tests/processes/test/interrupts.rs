@@ -136,8 +136,9 @@ fn the_results_of_an_interrupted_test_have_true_figures_or_none() {
 
 #[test]
 fn an_interrupted_grade_prints_the_findings_of_its_running_test() {
-    let Some(folder) = with_node("grade") else { return };
-    let task = "name = 'first'\nabout = 'x'\ntest = '-w echo --node-count 1 --rate 200'";
+    // In real time, the first wrong echo can stop the test before the node loops.
+    let Some(folder) = with_node("grade").filter(|_| !lacks(Need::VirtualTime)) else { return };
+    let task = "name = 'first'\nabout = 'x'\ntest = '-w echo --sim --node-count 1 --rate 1000'";
     fs::write(folder.join("suite.toml"), format!("about = 'x'\n[[task]]\n{task}\n")).unwrap();
 
     let output = interrupt_loop(&folder, "grade suite.toml");
