@@ -161,16 +161,18 @@ impl Calls {
     }
 
     fn severity(&self) -> impl Ord + use<> {
-        let Failures { timeouts, errors, .. } = self.failures;
-        severity(self.histogram().map_or(0, LatencyHistogram::len), timeouts, errors)
+        severity(self.histogram().map_or(0, LatencyHistogram::len), self.failures)
     }
 }
 
-/// Ranks a called peer: highest if it never responded, then by the share and the number of its failed attempts.
-pub(crate) fn severity(responses: u64, timeouts: u64, errors: u64) -> impl Ord {
+/// Ranks a called peer by the share and the number of its failed attempts.
+///
+/// Cancelled calls and a lack of responses only break ties, because a quorum also cancels calls to healthy peers.
+pub(crate) fn severity(responses: u64, Failures { timeouts, errors, cancelled }: Failures) -> impl Ord {
+    let attempts = responses.saturating_add(timeouts).saturating_add(cancelled).max(1);
+    let percent = |count: u64| count.saturating_mul(100) / attempts;
     let failed = timeouts.saturating_add(errors);
-    let percent = failed.saturating_mul(100) / responses.saturating_add(timeouts).max(1);
-    (responses == 0, percent, failed)
+    (percent(failed), failed, percent(cancelled), responses == 0)
 }
 
 /// The fields of its histogram, then `"timeouts":3,"errors":0`, and `cancelled` unless it is 0.
@@ -245,5 +247,19 @@ mod tests {
         let (report, _) = report(&calls);
         let peers = &report["by_peer"];
         assert_eq!([&peers["n98"]["count"], &peers["n99"]["timeouts"]], [1, 1], "{report}");
+    }
+
+    #[test]
+    fn peers_that_a_quorum_does_not_need_leave_room_for_a_peer_with_timeouts() {
+        let outvoted: Vec<_> = (30..99).collect();
+        let mut calls = healthy(100, &outvoted);
+        for peer in outvoted {
+            calls.failures(peer).cancelled += 30;
+        }
+        calls.failures(99).timeouts += 27;
+
+        let (report, omitted) = report(&calls);
+        assert!(omitted > 25, "{report}");
+        assert_eq!(report["by_peer"]["n99"]["timeouts"], 27, "{report}");
     }
 }

@@ -117,6 +117,16 @@ fn each_peer_has_its_timeouts_and_errors() {
 }
 
 #[test]
+fn a_forgotten_call_is_no_timeout_of_its_peer() {
+    let mut cluster = start();
+    cluster.receive("c1", json!({"type": "proxy", "msg_id": 1, "target": "n2", "inner": {"type": "read"}}));
+    cluster.pass_ms(10_000);
+
+    let report = report(&mut cluster);
+    assert_eq!([&report["reaped"], &report["round_trip_us"]["all"]["timeouts"]], [1, 0], "{report}");
+}
+
+#[test]
 fn bench_stats_counts_responses_since_init() {
     let mut cluster = start();
     let request = json!({"type": "bench_stats", "msg_id": 1});

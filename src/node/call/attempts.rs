@@ -159,7 +159,9 @@ impl<H> Context<'_, H> {
         core.writer.effects.current = call.origin;
 
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
-        if refusal.is_none() {
+        // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
+        let expects_reply = call.callback.is_some();
+        if refusal.is_none() && expects_reply {
             core.writer.metrics.calls.failures(peer.0).timeouts += 1;
         }
         let retries = call.retries.as_mut().filter(|retries| {
@@ -168,8 +170,7 @@ impl<H> Context<'_, H> {
         });
 
         let Some(retries) = retries else {
-            // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
-            if refusal.is_some() || call.callback.is_some() {
+            if refusal.is_some() || expects_reply {
                 core.record_failure(peer);
             }
             core.writer.counters.reaped += 1;
