@@ -25,12 +25,17 @@ pub(crate) fn signal() -> Option<i32> {
 
 /// Runs a test that [`abandon_tests`] can end. After a signal, it does not start the test and returns `None`.
 pub(crate) fn run<T>(world: &mut World, drive: impl FnOnce(&mut World) -> T) -> Option<T> {
-    let is_abandoned = world.share_is_abandoned();
     // The test is listed first, so that no signal arrives between the check and the entry.
-    running().push((world.settings().seed, Arc::clone(&is_abandoned)));
+    running().push((world.settings().seed, world.share_is_abandoned()));
     let result = signal().is_none().then(|| drive(world));
-    running().retain(|(_, other)| !Arc::ptr_eq(other, &is_abandoned));
+    release(world);
     result
+}
+
+/// Prevents a later signal from abandoning a test that has ended.
+pub(crate) fn release(world: &World) {
+    let is_abandoned = world.share_is_abandoned();
+    running().retain(|(_, other)| !Arc::ptr_eq(other, &is_abandoned));
 }
 
 /// Ends each running test when its current turn is over.

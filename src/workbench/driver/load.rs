@@ -19,6 +19,15 @@ pub(super) struct Load {
 }
 
 impl Load {
+    /// Returns this load without the times of an earlier one.
+    pub(super) const fn since(self, earlier: Self) -> Self {
+        Self {
+            ran: self.ran.saturating_sub(earlier.ran),
+            waited: self.waited.saturating_sub(earlier.waited),
+            ..self
+        }
+    }
+
     /// Whether a node of this age has waited for a processor for a third of its time, and for at least a second.
     pub(super) fn is_starved(self, age: Duration) -> bool {
         Duration::from_nanos(self.waited) >= (age / 3).max(Duration::from_secs(1))

@@ -8,6 +8,7 @@ use super::stderr_log::{Line, StderrLog};
 use super::storage::{Storage, WriteError};
 use crate::assertions::{Told, parse_value};
 use crate::time::Instant;
+use crate::workbench::events::metrics::NodeMetrics;
 use crate::workbench::events::state;
 use crate::workbench::text::race_report::RaceReader;
 use crate::workbench::world::World;
@@ -22,13 +23,15 @@ pub(crate) struct Stderr {
     races: RaceReader,
     /// The last error of a write that a line reported.
     write_error: Option<WriteError>,
+    /// The last line that looks like metrics, and its time. It is parsed only after the test.
+    metrics: Option<(Instant, String)>,
 }
 
 impl Stderr {
     /// Opens the log of a node in a test. The test's events show its lines, with their times.
     pub(super) fn new(program: &Program, node: usize) -> io::Result<Self> {
         let log = StderrLog::open(program, node, LOG_MAX)?.without_showing();
-        Ok(Self { node, log, races: RaceReader::default(), write_error: None })
+        Ok(Self { node, log, races: RaceReader::default(), write_error: None, metrics: None })
     }
 
     /// Appends output to the log and to the events, and reads assertions and data races from it.
@@ -41,6 +44,9 @@ impl Stderr {
                 world.fail_for_race(node, race);
             }
             self.write_error = WriteError::find(&line.text).or(self.write_error);
+            if line.text.starts_with('{') && line.text.contains("\"service_us\"") {
+                self.metrics = Some((now, line.text.clone()));
+            }
         })
     }
 
@@ -55,6 +61,12 @@ impl Stderr {
             world.event_log().stderr(now, self.node, &[prefix, &text].concat());
             self.write_error = WriteError::find(&text).or(self.write_error);
         }
+    }
+
+    /// Returns the last metrics that the node has printed during the test.
+    pub(super) fn metrics(&self) -> Option<NodeMetrics> {
+        let (printed, line) = self.metrics.as_ref()?;
+        Some(NodeMetrics { printed: Some(*printed), ..NodeMetrics::parse(line, self.node)? })
     }
 
     /// Returns the log alone, whose further lines do not reach the test.

@@ -91,7 +91,8 @@ impl Subject<'_> {
         };
         let driven = interrupt::run(world, |world| self.drive(world, data, logs, originals, each_turn));
         world.waits_mut().ran_beside_others = place.is_some_and(|place| !place.is_alone());
-        let ending = match interrupt::signal() {
+        let is_complete = matches!(&driven, Some(Ok(ending)) if ending.precedes_signals);
+        let ending = match interrupt::signal().filter(|_| !is_complete) {
             None => driven.expect("only a signal prevents the start")?,
             // The signal can also have ended a node, or its start.
             Some(signal) => {

@@ -2,19 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
+
+use crate::time::Instant;
 
 /// The metrics of one process of a node.
 #[derive(Clone, Debug, Deserialize)]
 pub struct NodeMetrics {
     pub(crate) node: String,
+    /// The time of the line in the test. `None` for final metrics, which follow SIGTERM.
+    #[serde(skip)]
+    pub(crate) printed: Option<Instant>,
     pub(crate) service_us: ServiceTimes,
     #[serde(default)]
     pub(crate) round_trip_us: RoundTrips,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "rounded")]
     pub(crate) retries: u64,
     /// Number of types and peers for which the line had no room.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "rounded")]
     pub(crate) omitted: u64,
 }
 
@@ -35,14 +40,20 @@ pub(crate) struct RoundTrips {
 /// The times of responses in microseconds. Only calls have timeouts and errors, or are cancelled.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 pub(crate) struct Times {
+    #[serde(deserialize_with = "rounded")]
     pub(crate) count: u64,
+    #[serde(deserialize_with = "rounded")]
     pub(crate) p50: u64,
+    #[serde(deserialize_with = "rounded")]
     pub(crate) p99: u64,
+    #[serde(deserialize_with = "rounded")]
     pub(crate) max: u64,
     /// `None` if the line does not have this count, as with an earlier version of the library.
+    #[serde(default, deserialize_with = "rounded_option")]
     pub(crate) timeouts: Option<u64>,
+    #[serde(default, deserialize_with = "rounded_option")]
     pub(crate) errors: Option<u64>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "rounded")]
     pub(crate) cancelled: u64,
 }
 
@@ -54,4 +65,17 @@ impl NodeMetrics {
         let metrics: Self = line.starts_with('{').then(|| serde_json::from_str(line).ok())??;
         (metrics.node == format!("n{node}")).then_some(metrics)
     }
+}
+
+fn rounded<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    f64::deserialize(deserializer).map(round)
+}
+
+fn rounded_option<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.map(round))
+}
+
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
+fn round(number: f64) -> u64 {
+    number.round() as u64
 }

@@ -25,7 +25,7 @@ pub struct Report<'a> {
     pub hints: &'a [String],
     /// The last lines that the failed node wrote to stderr.
     pub last_words: &'a [String],
-    /// The final metrics of the nodes that printed them.
+    /// The last metrics of the nodes that printed them.
     pub metrics: &'a [NodeMetrics],
     /// The command that runs this test again.
     pub command: Option<&'a str>,

@@ -1,4 +1,4 @@
-//! The section of a page with the final metrics of the nodes.
+//! The section of a page with the last metrics of the nodes.
 
 use std::cmp::Reverse;
 
@@ -6,9 +6,10 @@ use maud::{Markup, html};
 
 use super::html::{headings, rows_table};
 use crate::json::text::excerpt;
-use crate::telemetry::peer_calls::severity;
+use crate::telemetry::peer_calls::{Failures, severity};
 use crate::time::Duration;
 use crate::workbench::events::metrics::{NodeMetrics, Times};
+use crate::workbench::history::Names;
 use crate::workbench::text::format::{brief, millis, thousands};
 
 /// Maximum rows by type, and by peer.
@@ -25,6 +26,9 @@ pub(super) fn section(nodes: &[NodeMetrics]) -> Markup {
         @if !nodes.is_empty() {
             h2 { "Metrics of the nodes" }
             p.note { "Each node has measured these since its last start. Times are in milliseconds." }
+            @if nodes.iter().any(|node| node.printed.is_some()) {
+                p.note { "A node with a time printed no final metrics. Its rows omit the rest of the test." }
+            }
             (service_times(nodes))
             (round_trips(nodes))
             @if nodes.iter().any(|node| node.omitted > 0) {
@@ -34,9 +38,14 @@ pub(super) fn section(nodes: &[NodeMetrics]) -> Markup {
     }
 }
 
+/// Returns `n0`, or `n0 at 9.000 s` for metrics that are not final.
+fn label(NodeMetrics { node, printed, .. }: &NodeMetrics) -> String {
+    printed.map_or_else(|| node.clone(), |at| format!("{node} at {}", Names::default().time(at)))
+}
+
 fn service_times(nodes: &[NodeMetrics]) -> Markup {
     let row = |name, times: &Times| [vec![name], time_cells(times)].concat();
-    let totals: Vec<_> = nodes.iter().map(|node| row(node.node.clone(), &node.service_us.all)).collect();
+    let totals: Vec<_> = nodes.iter().map(|node| row(label(node), &node.service_us.all)).collect();
 
     let mut types = parts(nodes, ": ", |node| &node.service_us.by_type);
     types.sort_by_key(|(_, times)| Reverse(times.p99));
@@ -53,16 +62,16 @@ fn round_trips(nodes: &[NodeMetrics]) -> Markup {
         let failures = failures.map(|failures| failures.map_or_else(|| NO_VALUE.to_owned(), count));
         [vec![name], time_cells(times), failures.into()].concat()
     };
-    let total = |node: &NodeMetrics| {
-        [row(node.node.clone(), &node.round_trip_us.all), vec![count(node.retries)]].concat()
-    };
+    let total =
+        |node: &NodeMetrics| [row(label(node), &node.round_trip_us.all), vec![count(node.retries)]].concat();
     let has_calls = |NodeMetrics { round_trip_us: calls, retries, .. }: &NodeMetrics| {
         calls.all.count > 0 || calls.all.timeouts > Some(0) || !calls.by_peer.is_empty() || *retries > 0
     };
 
     let mut peers = parts(nodes, " to ", |node| &node.round_trip_us.by_peer);
     peers.sort_by_key(|(_, times)| {
-        Reverse((severity(times.count, times.timeouts.unwrap_or(0), times.errors.unwrap_or(0)), times.p99))
+        let [timeouts, errors] = [times.timeouts, times.errors].map(Option::unwrap_or_default);
+        Reverse((severity(times.count, Failures { timeouts, errors, cancelled: times.cancelled }), times.p99))
     });
     html! {
         @if nodes.iter().any(has_calls) {

@@ -1,9 +1,9 @@
-//! The end of a test in real time: SIGTERM, the final metrics of the nodes, and SIGKILL.
+//! The end of a test: SIGTERM, the last metrics of the nodes, and SIGKILL.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{self, folder, run_in};
+use crate::support::{self, Need, folder, lacks, run_in};
 
 const TEST: &str = "test -w echo --node-count 2 --time-limit 1 --rate 20";
 const NOTE: &str = "(the test has ended";
@@ -40,7 +40,7 @@ fn the_page_shows_the_final_metrics() {
 #[test]
 fn a_node_in_any_language_can_print_metrics() {
     let statements = [
-        "times = {'count': 0, 'p50': 0, 'p99': 0, 'max': 0, 'timeouts': 4321, 'errors': 0}",
+        "times = {'count': 0, 'p50': 1.5, 'p99': 0, 'max': 0, 'timeouts': 4321.0, 'errors': 0}",
         "calls = {'all': times, 'by_peer': {'<b>': times}}",
         "line = {'node': message['dest'], 'service_us': {'all': times}, 'round_trip_us': calls}",
         "print(json.dumps(line), file=sys.stderr, flush=True)",
@@ -79,9 +79,53 @@ fn a_node_that_writes_forever_after_sigterm_is_killed() {
 
 #[test]
 fn a_file_that_is_written_after_sigterm_adds_no_kills_to_a_search() {
-    let statements = ["open(os.environ['MESSENGER_DATA'] + '/state', 'w').close()", "os._exit(0)"];
+    let statements = [
+        "open(os.environ['MESSENGER_DATA'] + '/state', 'w').close()",
+        "open('handled', 'w').close()",
+        "os._exit(0)",
+    ];
     let Some(folder) = with_handler("file", &statements) else { return };
     let search = "explore -w echo --real-time --node-count 2 --time-limit 1 --seeds 1 --bin ./node.py";
     let output = run_in(&folder, search, 0);
+    assert!(folder.join("handled").exists(), "{output}");
     assert!(output.contains("not tried: kills and restarts"), "{output}");
+}
+
+#[test]
+fn ctrl_c_after_the_test_keeps_its_verdict_and_the_last_words() {
+    let node = "#!/usr/bin/env python3
+import os, signal, sys, time
+def end(*_):
+    os.kill(os.getppid(), signal.SIGINT)
+    open('handled', 'w').close()
+signal.signal(signal.SIGTERM, end)
+print('my last words', file=sys.stderr, flush=True)
+os.close(1)
+time.sleep(600)
+";
+    let folder = folder("late-ctrl-c");
+    let Some(()) = support::python(&folder.join("node.py"), node) else { return };
+    let mut test = support::messenger(&["test", "-w", "echo", "--node-count", "1", "--bin", "./node.py"]);
+    test.current_dir(&folder);
+    let (_, output, _) = support::run_text(test, b"");
+    assert!(folder.join("handled").exists(), "{output}");
+    assert!(output.contains("echo: INVALID") && output.contains("my last words"), "{output}");
+}
+
+#[test]
+fn without_final_metrics_the_page_shows_the_last_line_with_its_time() {
+    let node = include_str!("../../nodes/echo.py").replace(
+        "    reply = {",
+        "    times = {'count': 4321 if 'echo' in body else 1234, 'p50': 0, 'p99': 0, 'max': 0}
+    print(json.dumps({'node': message['dest'], 'service_us': {'all': times}}), file=sys.stderr, flush=True)
+    reply = {",
+    );
+    let times = if lacks(Need::VirtualTime) { &[""][..] } else { &["", " --sim"] };
+    for time in times {
+        let folder = folder(&format!("periodic{time}"));
+        let Some(()) = support::python(&folder.join("node.py"), &node) else { return };
+        run_in(&folder, &format!("{TEST}{time} --bin ./node.py"), 0);
+        let page = read(&folder, "index.html");
+        assert!(page.contains("<th>n1 at ") && page.contains(" s</th><td>4,321</td>"), "{time}");
+    }
 }
