@@ -1,10 +1,8 @@
 //! A growing set of JSON values, and the differences between two nodes' copies of it.
 
-use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use foldhash::fast::RandomState;
-
+use super::value_set::{ValueId, ValueSet};
 use crate::json::value::Value;
 
 /// The length of each log that a node has.
@@ -19,19 +17,16 @@ pub(super) const MESSAGE_BYTES: usize = 256 << 10;
 /// The values that a node has. Their number has no limit, because the response to a read contains all of them.
 #[derive(Debug, Default)]
 pub(super) struct Replica {
-    /// All values in the order of their arrival, separated by commas.
-    text: String,
-    /// All values as JSON. Two values are equal if their JSON texts are equal.
-    values: HashSet<Arc<str>, RandomState>,
+    values: ValueSet,
     logs: BTreeMap<Box<str>, Log>,
 }
 
 #[derive(Debug, Default)]
 struct Log {
     /// The values before the first missing value.
-    values: Vec<Arc<str>>,
+    values: Vec<ValueId>,
     /// The values after it, by their index.
-    after_gap: BTreeMap<u64, Arc<str>>,
+    after_gap: BTreeMap<u64, ValueId>,
 }
 
 impl Log {
@@ -46,7 +41,7 @@ impl Log {
     }
 
     #[inline]
-    fn insert(&mut self, index: u64, value: Arc<str>) {
+    fn insert(&mut self, index: u64, value: ValueId) {
         if index > self.len() {
             self.after_gap.insert(index, value);
             return;
@@ -62,7 +57,7 @@ impl Log {
 impl Replica {
     #[inline]
     pub(super) fn text(&self) -> &str {
-        &self.text
+        self.values.text()
     }
 
     #[inline]
@@ -84,9 +79,9 @@ impl Replica {
     /// Appends a value to a log, and returns its index. `None` if the set already has the value.
     #[inline]
     pub(super) fn add(&mut self, log: &str, value: &str) -> Option<u64> {
-        let value = self.add_if_new(value)?;
+        let (id, true) = self.values.insert(value) else { return None };
         let index = self.len_of(log);
-        self.insert(log, index, value);
+        self.insert(log, index, id);
         Some(index)
     }
 
@@ -97,32 +92,17 @@ impl Replica {
             return false;
         }
 
-        let value = self.add_if_new(value).or_else(|| self.values.get(value).cloned());
-        self.insert(log, index, value.expect("the set has the value"));
+        let (id, _) = self.values.insert(value);
+        self.insert(log, index, id);
         true
     }
 
     #[inline]
-    fn insert(&mut self, log: &str, index: u64, value: Arc<str>) {
+    fn insert(&mut self, log: &str, index: u64, value: ValueId) {
         match self.logs.get_mut(log) {
             Some(log) => log.insert(index, value),
             None => self.logs.entry(log.into()).or_default().insert(index, value),
         }
-    }
-
-    /// Adds a value to the set, and returns its shared copy. `None` if the set already has the value.
-    #[inline]
-    fn add_if_new(&mut self, value: &str) -> Option<Arc<str>> {
-        let value: Arc<str> = value.into();
-        if !self.values.insert(Arc::clone(&value)) {
-            return None;
-        }
-
-        if !self.text.is_empty() {
-            self.text.push(',');
-        }
-        self.text.push_str(&value);
-        Some(value)
     }
 
     /// Returns the values that a node with `version` lacks and that fit in a message. Leaves out values after a missing value.
@@ -133,10 +113,11 @@ impl Replica {
         for (name, log) in &self.logs {
             let start = version.get(name).copied().unwrap_or(0);
             let mut values = Vec::new();
-            for value in log.values.iter().skip(usize::try_from(start).unwrap_or(usize::MAX)) {
+            for &id in log.values.iter().skip(usize::try_from(start).unwrap_or(usize::MAX)) {
                 if room == 0 {
                     break;
                 }
+                let value = self.values.get(id);
                 room = room.saturating_sub(value.len() + 1);
                 values.push(Value::of_checked(value));
             }
