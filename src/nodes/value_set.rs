@@ -36,7 +36,8 @@ impl ValueSet {
     #[inline]
     pub(super) fn insert(&mut self, value: &str) -> (ValueId, bool) {
         let hash = (self.hasher.hash_one(value) >> 32) as u32;
-        let is_equal = |&(other, id): &(u32, ValueId)| other == hash && value_in(&self.text, &self.ends, id) == value;
+        let is_equal =
+            |&(other, id): &(u32, ValueId)| other == hash && value_in(&self.text, &self.ends, id) == value;
         let vacant = match self.table.entry(widen(hash), is_equal, |&(hash, _)| widen(hash)) {
             Entry::Occupied(found) => return (found.get().1, false),
             Entry::Vacant(vacant) => vacant,

@@ -1,8 +1,10 @@
 //! The log of a server: a snapshot and the entries after it (Raft paper, §5.3 and §7).
 
 use std::mem;
+use std::ops::Deref;
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::registers::Command;
 use crate::nodes::batch::batch_len;
@@ -12,9 +14,14 @@ pub(super) type Term = u64;
 /// The index of an entry, from 1.
 pub(super) type Index = u64;
 
+/// An entry of the log. The log, its record and the message to each follower share one copy.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "Proposal")]
+pub(super) struct Entry(Arc<Proposal>);
+
 /// A command, its client, and the term of the leader that received it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Entry {
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Proposal {
     pub(super) term: Term,
     pub(super) client: String,
     pub(super) msg_id: u64,
@@ -24,8 +31,31 @@ pub(super) struct Entry {
 
 impl Entry {
     #[inline]
-    pub(super) const fn no_op(term: Term) -> Self {
-        Self { term, client: String::new(), msg_id: 0, command: None }
+    pub(super) fn no_op(term: Term) -> Self {
+        Proposal { term, client: String::new(), msg_id: 0, command: None }.into()
+    }
+}
+
+impl From<Proposal> for Entry {
+    #[inline]
+    fn from(proposal: Proposal) -> Self {
+        Self(Arc::new(proposal))
+    }
+}
+
+impl Deref for Entry {
+    type Target = Proposal;
+
+    #[inline]
+    fn deref(&self) -> &Proposal {
+        &self.0
+    }
+}
+
+impl Serialize for Entry {
+    #[inline]
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.serialize(serializer)
     }
 }
 
@@ -85,14 +115,14 @@ impl Log {
 
     /// Replaces the entries after an index.
     #[inline]
-    pub(super) fn replace_after(&mut self, index: Index, entries: Vec<Entry>) {
+    pub(super) fn replace_after(&mut self, index: Index, entries: &[Entry]) {
         match self.compacted.len().saturating_sub(2 * entries.len()) {
             0 => self.compacted = Vec::new(),
             left => self.compacted.truncate(left),
         }
 
         self.entries.truncate(self.count_up_to(index));
-        self.entries.extend(entries);
+        self.entries.extend_from_slice(entries);
     }
 
     /// Removes the entries up to an index. The snapshot must include these entries.
@@ -133,12 +163,12 @@ mod tests {
     #[test]
     fn each_new_entry_frees_two_compacted_ones() {
         let mut log = Log::default();
-        log.replace_after(0, (1..=4).map(Entry::no_op).collect());
+        log.replace_after(0, &[1, 2, 3, 4].map(Entry::no_op));
         log.compact(3);
         assert_eq!((log.entry(3).is_none(), log.term(3), log.term(4)), (true, Some(3), Some(4)));
 
         for left in [1, 0] {
-            log.replace_after(log.last_index(), vec![Entry::no_op(4)]);
+            log.replace_after(log.last_index(), &[Entry::no_op(4)]);
             assert_eq!(log.compacted.len(), left);
         }
         assert_eq!(log.compacted.capacity(), 0);

@@ -92,11 +92,12 @@ impl Registers {
 
     #[inline]
     fn mark_applied(&mut self, client: &str, msg_id: u64) {
-        let is_known = self.applied.insert(client.to_owned(), msg_id).is_some();
-        if is_known {
+        if let Some(last) = self.applied.get_mut(client) {
+            *last = msg_id;
             return;
         }
 
+        self.applied.insert(client.to_owned(), msg_id);
         self.clients.push_back(client.to_owned());
         if self.clients.len() > CLIENTS_MAX
             && let Some(oldest) = self.clients.pop_front()
@@ -110,7 +111,7 @@ impl Registers {
         match command {
             Command::Read { key } => self.read(key),
             Command::Write { key, value } => {
-                self.values.insert(key.raw().to_owned(), value.clone());
+                self.set(key, value);
                 Ok(Response::Written)
             }
             Command::Cas { key, from, to, create_if_not_exists } => {
@@ -122,9 +123,17 @@ impl Registers {
                     }
                     _ => {}
                 }
-                self.values.insert(key.raw().to_owned(), to.clone());
+                self.set(key, to);
                 Ok(Response::Swapped)
             }
+        }
+    }
+
+    #[inline]
+    fn set(&mut self, key: &OwnedValue, value: &OwnedValue) {
+        match self.values.get_mut(key.raw()) {
+            Some(old) => old.clone_from(value),
+            None => drop(self.values.insert(key.raw().to_owned(), value.clone())),
         }
     }
 

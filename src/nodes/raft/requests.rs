@@ -49,16 +49,17 @@ impl Requests {
             return Arrival::New;
         };
 
+        if received.back().is_none_or(|last| last.msg_id < client.msg_id) {
+            while received.front().is_some_and(|earlier| earlier.deadline < now) {
+                received.pop_front();
+            }
+            received.push_back(request);
+            return Arrival::New;
+        }
+
         match received.binary_search_by_key(&client.msg_id, |earlier| earlier.msg_id) {
             Ok(index) if received[index].command_hash == command_hash && now <= received[index].deadline => {
                 Arrival::Duplicate
-            }
-            Err(index) if index == received.len() => {
-                while received.front().is_some_and(|earlier| earlier.deadline < now) {
-                    received.pop_front();
-                }
-                received.push_back(request);
-                Arrival::New
             }
             _ => Arrival::OldId,
         }

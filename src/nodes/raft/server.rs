@@ -11,12 +11,13 @@
 //! that starts after the read arrived (§6.4). Snapshots replace long logs (paper §7).
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 
 use fastrand::Rng;
+use smallvec::SmallVec;
 
-use super::log::{Entry, Index, Log, Term};
+use super::log::{Entry, Index, Log, Proposal, Term};
 use super::messages::{Client, Message, Output, Record};
 use super::registers::{Command, Registers, Response};
 use super::requests::{Arrival, Requests};
@@ -108,7 +109,7 @@ pub(super) struct Leader {
     next_heartbeat: Instant,
     /// The clients of uncommitted entries.
     writes: BTreeMap<Index, Client>,
-    reads: Vec<Read>,
+    reads: VecDeque<Read>,
     requests: Requests,
 }
 
@@ -167,7 +168,7 @@ impl Server {
                 self.current_term = term;
                 self.voted_for = voted_for;
             }
-            Record::Entries { after, entries } => self.log.replace_after(after, entries),
+            Record::Entries { after, entries } => self.log.replace_after(after, &entries),
             Record::Snapshot { term, voted_for, log, registers } => {
                 self.current_term = term;
                 self.voted_for = voted_for;
@@ -325,8 +326,8 @@ impl Server {
     /// Replaces the entries after an index, and persists the change.
     #[inline]
     pub(super) fn append_after(&mut self, after: Index, entries: Vec<Entry>) {
-        self.output.push(Output::Persist(Record::Entries { after, entries: entries.clone() }));
-        self.log.replace_after(after, entries);
+        self.log.replace_after(after, &entries);
+        self.output.push(Output::Persist(Record::Entries { after, entries }));
     }
 
     /// If commitIndex > lastApplied: increment lastApplied, apply log[lastApplied] to the state machine (§5.3), and respond to
@@ -605,7 +606,7 @@ impl Server {
             is_scheduled: false,
             next_heartbeat: self.now,
             writes: BTreeMap::new(),
-            reads: Vec::new(),
+            reads: VecDeque::new(),
             requests: Requests::default(),
         });
 
@@ -632,14 +633,14 @@ impl Server {
 
         if let Command::Read { key } = command {
             let index = self.commit_index.max(leader.first_index);
-            leader.reads.push(Read { client, key, index, round: leader.round + 1 });
+            leader.reads.push_back(Read { client, key, index, round: leader.round + 1 });
         } else if arrival == Arrival::OldId || self.registers.has_applied(&client.id, client.msg_id) {
             // A duplicate must have no effect, so it gets no entry in the log.
             let error = old_id(&client);
             self.respond(client, Err(error));
             return Ok(());
         } else {
-            let entry = Entry {
+            let proposal = Proposal {
                 term: self.current_term,
                 client: client.id.clone(),
                 msg_id: client.msg_id,
@@ -647,7 +648,7 @@ impl Server {
             };
             let last = self.log.last_index();
             leader.writes.insert(last + 1, client);
-            self.append_after(last, vec![entry]);
+            self.append_after(last, vec![proposal.into()]);
         }
 
         self.schedule_broadcast();
@@ -778,19 +779,14 @@ impl Server {
         let majority = self.majority();
         let Role::Leader(leader) = &mut self.role else { return };
 
-        let mut rounds: Vec<u64> = leader.followers.values().map(|follower| follower.round).collect();
-        // The leader itself belongs to the majority.
-        rounds.push(leader.round);
-        rounds.sort_unstable();
-        rounds.reverse();
-        let proven_round = rounds[majority - 1];
+        let proven_round = leader.descending(leader.round, |follower| follower.round)[majority - 1];
 
         let may_be_served = |read: &Read| read.round <= proven_round && read.index <= self.last_applied;
-        let (served, waiting) = mem::take(&mut leader.reads).into_iter().partition(may_be_served);
-        leader.reads = waiting;
-        for Read { client, key, .. } in served {
-            let result = self.registers.read(&key);
-            self.respond(client, result);
+        // The rounds and indexes of the reads ascend.
+        while leader.reads.front().is_some_and(may_be_served)
+            && let Some(Read { client, key, .. }) = leader.reads.pop_front()
+        {
+            self.output.push(Output::Respond(client, self.registers.read(&key)));
         }
     }
 }
@@ -798,12 +794,16 @@ impl Server {
 impl Leader {
     /// The match index of each server, in descending order.
     #[inline]
-    pub(super) fn match_indexes(&self, last_index: Index) -> Vec<Index> {
-        let followers = self.followers.values().map(|follower| follower.match_index);
-        let mut indexes: Vec<Index> = followers.chain([last_index]).collect();
-        indexes.sort_unstable();
-        indexes.reverse();
-        indexes
+    pub(super) fn match_indexes(&self, last_index: Index) -> SmallVec<[Index; 8]> {
+        self.descending(last_index, |follower| follower.match_index)
+    }
+
+    /// The leader's own number and that of each follower, in descending order.
+    #[inline]
+    fn descending(&self, own: u64, number: impl Fn(&Follower) -> u64) -> SmallVec<[u64; 8]> {
+        let mut numbers: SmallVec<_> = self.followers.values().map(number).chain([own]).collect();
+        numbers.sort_unstable_by(|a, b| b.cmp(a));
+        numbers
     }
 }
 
