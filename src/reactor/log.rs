@@ -16,6 +16,9 @@ use crate::node::panic_text;
 /// The target of log records that are lines of JSON. These records are written without a prefix.
 const REPORT: &str = "messenger::report";
 
+/// The target of a report that a signal has requested. Our logger writes it at any level.
+const REQUESTED_REPORT: &str = "messenger::report::requested";
+
 /// The target of the lines of a backtrace, which also have no prefix.
 const BACKTRACE: &str = "messenger::backtrace";
 
@@ -32,6 +35,14 @@ thread_local! {
 /// Sends a report to the log, at level info.
 pub(super) fn report(json: &str) {
     info!(target: REPORT, "{json}");
+}
+
+/// Sends a report to the log, even if its level is below info. Another logger applies its own filter.
+#[cold]
+pub(super) fn report_on_request(json: &str) {
+    let mut record = Record::builder();
+    record.level(Level::Info).target(REQUESTED_REPORT);
+    ::log::logger().log(&record.args(format_args!("{json}")).build());
 }
 
 /// Installs a logger that writes to stderr, one line per record, and a panic hook that logs panics.
@@ -162,7 +173,7 @@ impl Logger {
 
 impl Log for Logger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.level() <= self.level
+        metadata.level() <= self.level || metadata.target() == REQUESTED_REPORT
     }
 
     /// Writes a record. A record of more than [`PIPE_BUF`] bytes is truncated.
@@ -193,7 +204,7 @@ impl Log for Logger {
 
 fn prefix(record: &Record<'_>) -> &'static str {
     match record.level() {
-        _ if matches!(record.target(), REPORT | BACKTRACE) => "",
+        _ if matches!(record.target(), REPORT | REQUESTED_REPORT | BACKTRACE) => "",
         Level::Error => "messenger: error: ",
         Level::Warn => "messenger: warn: ",
         Level::Info => "messenger: info: ",

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::log::report;
+use super::log::{report, report_on_request};
 use super::options::Options;
 use super::trace_file::TraceFile;
 use crate::assertions::is_tested_process;
@@ -11,6 +11,9 @@ use crate::time::{Duration, Instant};
 
 /// Maximum time from the first line to the first report of metrics. Maelstrom kills its nodes, so a short run has no other.
 const FIRST_REPORT: Duration = Duration::from_secs(1);
+
+/// The value of [`Reports::due`] after SIGUSR1.
+const REQUESTED: Instant = Instant::START;
 
 pub(super) struct Reports {
     /// The time of the next report of metrics, or [`Instant::END`] while no line arrives.
@@ -34,6 +37,12 @@ impl Reports {
         })
     }
 
+    /// Makes the metrics due at the end of this turn, at any log level.
+    #[inline(always)]
+    pub(super) const fn request(&mut self) {
+        self.due = REQUESTED;
+    }
+
     /// Logs the metrics if they are due, and writes the new lines of the trace.
     #[inline(always)]
     pub(super) fn write<H: Handler>(&mut self, node: &mut Node<H>, now: Instant) {
@@ -53,7 +62,8 @@ impl Reports {
         }
 
         if self.due <= now {
-            report(&node.report(now));
+            let log = if self.due == REQUESTED { report_on_request } else { report };
+            log(&node.report(now));
             self.lines_reported = lines;
             self.due = Instant::END;
         }

@@ -226,6 +226,22 @@ fn sigusr1_prints_a_report() {
 }
 
 #[test]
+fn only_sigusr1_prints_a_report_below_the_level_info() {
+    for level in ["warn", "off"] {
+        let (mut node, errors) = spawn(&["--log-level", level, "--stats-interval", "0.000001"]);
+        node.request(&echo(1, "1"));
+        node.request(&echo(2, "2"));
+        kill(node.child.id(), "USR1");
+        let report: Value = serde_json::from_str(&errors.recv().unwrap()).unwrap();
+        assert_eq!(report["service_us"]["by_type"]["echo"]["count"], 2);
+
+        node.request(&echo(3, "3"));
+        assert_eq!(node.wait().code(), Some(0));
+        assert_eq!(errors.iter().collect::<Vec<_>>(), [""; 0]);
+    }
+}
+
+#[test]
 fn an_idle_node_prints_no_reports() {
     let (mut node, errors) = spawn(&["--stats-interval", "0.1"]);
     for n in 1..4 {
