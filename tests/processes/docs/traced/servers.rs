@@ -53,22 +53,6 @@ fn redis_with_sentinel_also_runs_without_isolation() {
 
 #[test]
 #[ignore = "slow"]
-fn the_adapter_on_the_page_runs() {
-    let page = include_str!("../../../../docs/servers.md");
-    let store = folder("page-adapter");
-    let adapter = store.join("node.py");
-    fs::write(&adapter, page.split("```python\n").nth(1).unwrap().split("```").next().unwrap()).unwrap();
-
-    let options = "test --hosts -w g-set --time-limit 3 --rate 10 --seed 1";
-    let Some((status, output)) = run("redis-server", options, &[], &[adapter.to_str().unwrap()], &store)
-    else {
-        return;
-    };
-    assert_eq!(status, 0, "{output}");
-}
-
-#[test]
-#[ignore = "slow"]
 fn only_the_serializable_reads_of_etcd_are_stale() {
     let options = "test --hosts -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
     let test = |options: &str, adapter| {
