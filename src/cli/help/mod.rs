@@ -26,7 +26,7 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(in crate::cli) struct HelpArgs {
-    /// A subcommand; a task, such as 3c; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project, verdicts or glossary; or a word from the output, such as lost, G1b or time scale
+    /// A subcommand; a task, such as 3c or 1-2-1; a workload, to list its requests, responses and errors; services, errors, data, agree, workload, project, course, verdicts or glossary; or a word from the output, such as lost, G1b or time scale
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Vec<String>,
 }
@@ -43,6 +43,8 @@ enum Body {
     Plain(&'static str),
     /// A page of the manual.
     Page(&'static str),
+    /// A part of a page.
+    Excerpt(fn() -> String),
     /// The names in these rows of a page.
     Names(fn() -> Vec<Row>),
 }
@@ -53,6 +55,7 @@ impl Topic {
         match self.body {
             Body::Plain(text) => return print(text.as_bytes()),
             Body::Page(page) => page::add(&mut screen, page),
+            Body::Excerpt(text) => page::add(&mut screen, &text()),
             Body::Names(rows) => words::add_names(&mut screen, &rows()),
         }
         print_styled(&screen.finish())
@@ -80,7 +83,7 @@ const AGREE: Topic = Topic {
 /// Further names of [`AGREE`].
 const ASSERTIONS: [&str; 2] = ["always", "sometimes"];
 
-const TOPICS: [Topic; 8] = [
+const TOPICS: [Topic; 9] = [
     SERVICES,
     ERRORS,
     Topic {
@@ -98,6 +101,11 @@ const TOPICS: [Topic; 8] = [
         name: "project",
         about: "messenger.toml: your node, its build, and defaults for flags",
         body: Body::Plain(include_str!("project.txt")),
+    },
+    Topic {
+        name: "course",
+        about: "The tasks of the course \"The Messenger\"; `help 1-2-1` describes one",
+        body: Body::Excerpt(tasks::course),
     },
     Topic {
         name: "verdicts",

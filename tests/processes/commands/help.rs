@@ -281,6 +281,37 @@ fn a_label_can_be_typed_with_its_count() {
 }
 
 #[test]
+fn each_task_of_a_built_in_suite_has_a_help() {
+    for (suite, count) in [("gossip-glomers", 14), ("the-messenger", 15)] {
+        let text = fs::read_to_string(repository().join(format!("src/workbench/grade/suites/{suite}.toml")));
+        let tasks = messenger::internals::Suite::parse(&text.unwrap()).unwrap().tasks;
+        assert_eq!(tasks.len(), count);
+        for task in tasks {
+            let (status, help, error) = output(&["help", &task.name]);
+            assert_eq!(status, Some(0), "{error}");
+            assert!(help.starts_with(&format!("task {}: {}\n", task.name, task.about)), "{help}");
+            assert!(help.contains(&task.hint) && !help.contains("](") && !help.contains("```"), "{help}");
+            assert_eq!(output(&["help", suite, &task.name]).1, help);
+        }
+    }
+}
+
+#[test]
+fn a_task_of_the_course_has_several_spellings() {
+    let (_, expected, _) = output(&["help", "1-2-4"]);
+    for part in ["send_fire_forget", "cx.pending_calls()", "messenger grade the-messenger --task 1-2-4\n"] {
+        assert!(expected.contains(part), "{part} is not in {expected}");
+    }
+    for name in ["1.2.4", "1 2 4", "Task 1-2-4:", "task-1-2-4", "the-messenger task 1-2-4", "Callback reaper"]
+    {
+        let words: Vec<_> = ["help"].into_iter().chain(name.split(' ')).collect();
+        assert_eq!(output(&words).1, expected, "{name}");
+    }
+    assert!(output(&["help", "course"]).1.contains("- 1-2-4: Callback reaper\n"));
+    assert_eq!(output(&["help", "1-2-6"]).0, Some(254));
+}
+
+#[test]
 fn an_error_code_leads_to_the_table_of_errors() {
     let expected = output(&["help", "errors"]);
     for words in [&["help", "error", "22"][..], &["help", "Error 13:"], &["help", "20"]] {
@@ -358,7 +389,9 @@ fn each_label_of_a_summary_has_a_help() {
 
 #[test]
 fn no_topic_has_markup() {
-    for topic in ["workload", "verdicts", "glossary", "project", "errors", "services", "data", "agree"] {
+    for topic in
+        ["workload", "verdicts", "glossary", "project", "course", "errors", "services", "data", "agree"]
+    {
         let (_, text, _) = output(&["help", topic]);
         assert!(text.len() > 500, "{topic}: {text}");
         for markup in ["](#", "```", "| ---", "\n#", "**", ".md"] {

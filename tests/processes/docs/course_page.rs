@@ -1,13 +1,16 @@
-//! `docs/course.md`: each task has a command, which prints the shown output.
+//! `docs/course.md`: each task has a command, which prints the shown output, and a note, whose code compiles.
 
 use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{messenger_path, run_text};
+use super::examples::unindented;
+use super::guide::blocks;
+use crate::support::{example, folder, messenger, messenger_path, run_text};
 
 const PAGE: &str = include_str!("../../../docs/course.md");
 const LIBRARY: &str = include_str!("../../../docs/library.md");
+const SOLUTION: &str = include_str!("../../../examples/course.rs");
 const SUITE: &str = include_str!("../../../src/workbench/grade/suites/the-messenger.toml");
 
 #[test]
@@ -39,6 +42,40 @@ fn each_command_prints_the_shown_output() {
         let (_, stdout, stderr) = run_text(shell, b"");
         assert!(matches(code_block(section, "text"), &stdout), "{section}\nfound:\n{stdout}{stderr}");
     }
+}
+
+#[test]
+fn the_code_of_each_note_is_in_the_solution() {
+    let solution = unindented(SOLUTION);
+    for section in PAGE.split("\n## ").skip(1) {
+        let (_, note) = section.split_once("\nLibrary: ").unwrap();
+        let text = note.split("```").step_by(2);
+        let spans = text.flat_map(|text| text.split('`').skip(1).step_by(2));
+        let parts: Vec<_> =
+            spans.filter(|span| !span.starts_with("--")).chain(blocks(note).map(|(_, code)| code)).collect();
+
+        assert!(!parts.is_empty(), "{section}");
+        for part in parts {
+            assert!(solution.contains(&unindented(part)), "expected in examples/course.rs:\n{part}");
+        }
+    }
+}
+
+#[test]
+fn the_page_has_the_imports_of_the_solution() {
+    let imports = |code: &'static str| -> Vec<_> {
+        code.lines().map(str::trim).filter(|line| line.starts_with("use messenger")).collect()
+    };
+    assert_eq!(imports(code_block(PAGE, "rust")), imports(SOLUTION));
+}
+
+#[test]
+fn the_solution_passes_the_course() {
+    let mut grade = messenger(&["grade", "the-messenger", "--patience", "30", "--jobs", "8", "--store"]);
+    grade.arg(folder("solution")).arg("--bin").arg(example("course").get_program());
+
+    let (_, stdout, stderr) = run_text(grade, b"");
+    assert!(stdout.ends_with("\n15 of 15 passed\n"), "{stdout}{stderr}");
 }
 
 fn code_block<'a>(section: &'a str, language: &str) -> &'a str {

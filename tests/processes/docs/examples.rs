@@ -67,10 +67,13 @@ fn available_transactions_are_not_strictly_serializable() {
     assert!(status == Some(1) && stdout.contains("violates strict-serializable"), "{stdout}{stderr}");
 }
 
+pub(super) fn unindented(text: &str) -> String {
+    text.lines().map(str::trim_start).collect::<Vec<_>>().join("\n")
+}
+
 /// Rustdoc does not compile a block of the language `rs`, which is only a part of a program.
 #[test]
 fn each_part_of_a_program_in_the_manual_is_compiled() {
-    let unindented = |text: &str| text.lines().map(str::trim_start).collect::<Vec<_>>().join("\n");
     let programs = [
         include_str!("../../../examples/durable_counter.rs"),
         include_str!("../../../examples/paxos.rs"),
