@@ -10,7 +10,8 @@ pub enum Halt {
     Panic(String),
     /// The node has persisted a record, but has no data folder, and memory was not chosen.
     NoFolder,
-    /// A record was refused with this text, and a response of its turn can depend on it.
+    /// A record was refused with this text, and a response of its turn can depend on it: the record failed in
+    /// `on_turn_end`, or a handler returned its error after the response.
     RefusedRecord(String),
 }
 

@@ -238,15 +238,18 @@ fn the_folders_of_the_workbench_import_downward_only() {
 }
 
 #[test]
-fn the_architecture_page_lists_the_layers_from_the_bottom_up() {
-    let listed = |heading: &str| -> Vec<&str> {
-        let (_, section) = include_str!("../../docs/architecture.md").split_once(heading).unwrap();
+fn the_pages_list_the_layers_from_the_bottom_up() {
+    let listed = |page: &'static str, heading: &str| -> Vec<&str> {
+        let (_, section) = page.split_once(heading).unwrap();
         let (table, _) = section.split_once("\n## ").unwrap();
         let rows = table.lines().filter_map(|line| line.strip_prefix("| `"));
         rows.map(|row| row.split('`').next().unwrap()).collect()
     };
-    assert_eq!(listed("## Modules"), LAYERS);
-    assert_eq!(listed("## Folders of the workbench"), WORKBENCH);
+    assert_eq!(listed(include_str!("../../docs/architecture.md"), "## Modules"), LAYERS);
+    assert_eq!(
+        listed(include_str!("../../.github/CONTRIBUTING.md"), "## Folders of the workbench"),
+        WORKBENCH
+    );
 }
 
 /// The core, the simulator and the checkers compile on other systems, which `.ci/run all` also checks with a compiler.

@@ -248,7 +248,7 @@ fn the_bug_is_found_shown_and_fixed() {
     let Some(_) = interpreter() else { return };
     let mut reader = Reader::new("search");
     reader.follow("docs/guide/3-search.md");
-    assert_eq!(reader.commands, 6);
+    assert_eq!(reader.commands, 5);
 }
 
 /// The programs of this chapter are doc tests. All other commands of the last two chapters need cargo.

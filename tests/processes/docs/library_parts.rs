@@ -1,6 +1,6 @@
 //! The parts of programs that `docs/library.md` shows. They only have to compile.
 
-#![allow(dead_code, unused_variables, clippy::unused_self)]
+#![allow(dead_code, unused_variables)]
 
 use messenger::boundary::dedup::DedupConfig;
 use messenger::messages::counter::{Reply, Request as Body};
@@ -16,8 +16,6 @@ impl Handler for Node {
     }
 
     fn on_init(&mut self, cx: &mut Context<Self>) {
-        cx.every(Duration::from_millis(500), |this, cx| this.gossip(cx));
-
         let deadline = cx.now() + Duration::from_millis(cx.rng().u64(150..300));
 
         let repeat = Policy::repeat(3, Duration::from_millis(500));
@@ -37,8 +35,6 @@ impl Node {
         self.sum += delta;
         Ok(())
     }
-
-    fn gossip(&self, cx: &Context<Self>) {}
 }
 
 async fn errors(node: &Handle<Node>, path: &str, peer: &str, deposit: Body, amount: i64) -> Result {

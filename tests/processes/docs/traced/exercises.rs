@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{folder, installed, messenger, messenger_path, python, repository, run_text};
+use crate::support::{installed, messenger, messenger_path, numbered_folder, python, repository, run_text};
 
 const CUT: &str = "[…]";
 const MARKER: &str = "---- Your code ----\n";
@@ -16,10 +16,9 @@ const SUCCESS: i32 = 0;
 const INVALID: i32 = 1;
 
 /// Runs the commands of a page, each with the program above it. Returns early if a language is missing.
-fn check_page(name: &str, expected_tests: usize) {
-    let page = repository().join(format!("docs/exercises/{name}.md"));
-    let page = fs::read_to_string(page).unwrap();
-    let node = folder(name).join("my-node");
+fn check_page(path: &str, expected_tests: usize) {
+    let page = fs::read_to_string(repository().join(path)).unwrap();
+    let node = numbered_folder().join("my-node");
     let Some(()) = install(&node, "python", None) else { return };
 
     let (mut tests, mut is_tested) = (0, true);
@@ -104,40 +103,41 @@ fn check_command(node: &Path, command: &str, expected: i32) -> String {
 
 #[test]
 fn echo() {
-    check_page("echo", 2);
+    check_page("docs/exercises/echo.md", 2);
 }
 
 #[test]
 fn unique_ids() {
-    check_page("unique-ids", 2);
+    check_page("docs/exercises/unique-ids.md", 2);
 }
 
 #[test]
 #[ignore = "slow"]
 fn broadcast() {
-    check_page("broadcast", 2);
+    check_page("docs/exercises/broadcast.md", 1);
 }
 
 #[test]
 #[ignore = "slow"]
 fn counter() {
-    check_page("counter", 5);
+    check_page("docs/exercises/counter.md", 3);
+    check_page("examples/counter.md", 2);
 }
 
 #[test]
 #[ignore = "slow"]
 fn kafka() {
-    check_page("kafka", 3);
+    check_page("docs/exercises/kafka.md", 2);
 }
 
 #[test]
 #[ignore = "slow"]
 fn transactions() {
-    check_page("transactions", 3);
+    check_page("docs/exercises/transactions.md", 3);
 }
 
 #[test]
 #[ignore = "slow"]
 fn raft() {
-    check_page("raft", 3);
+    check_page("docs/exercises/raft.md", 3);
 }
