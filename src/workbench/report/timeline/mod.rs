@@ -29,6 +29,9 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
     include_str!("../assets/timeline/caused.js"),
     include_str!("../assets/timeline/selection.js"),
     include_str!("../assets/timeline/states.js"),
+    include_str!("../assets/timeline/view.js"),
+    include_str!("../assets/timeline/address.js"),
+    include_str!("../assets/timeline/search.js"),
     include_str!("../assets/timeline/lanes.js"),
     include_str!("../assets/timeline/draw.js"),
     include_str!("../assets/timeline/bands.js"),
@@ -36,6 +39,7 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
     include_str!("../assets/timeline/event-list.js"),
     include_str!("../assets/timeline/operation-list.js"),
     include_str!("../assets/timeline/input.js"),
+    include_str!("../assets/timeline/keys.js"),
     include_str!("../assets/timeline/main.js"),
     "})();\n//]]>\n",
 ));
@@ -43,11 +47,13 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
 /// Maximum visible pictures of findings. The reader can unfold the others.
 const PICTURES_MAX: usize = 1;
 
+// The address has the values of the controls. Without `autocomplete="off"`, Back would overwrite them.
 const EVENT_SEARCH_FIELD: PreEscaped<&str> = PreEscaped(
-    r#"<input id="events-find" type="search" placeholder="search events" aria-label="search events"/>"#,
+    r#"<input id="events-find" type="search" autocomplete="off" placeholder="search events" aria-label="search events"/>"#,
 );
 
-const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(r#"<input id="timeline-find" size="12"/>"#);
+const SEARCH_FIELD: PreEscaped<&str> =
+    PreEscaped(r#"<input id="timeline-find" size="12" autocomplete="off"/>"#);
 
 const CANVAS_LABEL: &str = "The operations of each client, and the messages and faults of each node, over time. \
                             The list of events has the same data as text.";
@@ -113,7 +119,9 @@ fn canvas() -> Markup {
                 button #timeline-out type="button" { "zoom out" }
                 button #timeline-all type="button" { "show all" }
                 button #timeline-lanes type="button" aria-pressed="false" { "tall lanes" }
-                select #timeline-colour aria-label="colour of the lanes" hidden="" { option value="" { "no colours" } }
+                select #timeline-colour autocomplete="off" aria-label="colour of the lanes" hidden="" {
+                    option value="" { "no colours" }
+                }
                 span #timeline-legend {}
             }
             div.lanes {
@@ -130,14 +138,14 @@ fn event_list() -> Markup {
         div #events {
             div.tools {
                 (EVENT_SEARCH_FIELD)
-                select #events-node aria-label="node" { option value="" { "all nodes" } }
-                select #events-kind aria-label="kind of event" {
+                select #events-node autocomplete="off" aria-label="node" { option value="" { "all nodes" } }
+                select #events-kind autocomplete="off" aria-label="kind of event" {
                     option value="" { "all kinds" }
                     @for kind in ["operations", "messages", "sockets", "dropped", "stderr", "faults"] {
                         option { (kind) }
                     }
                 }
-                button #events-related type="button" aria-pressed="false" { "only selection" }
+                button #events-related autocomplete="off" type="button" aria-pressed="false" { "only selection" }
             }
             div #events-list tabindex="0" role="listbox" aria-label="events" {
                 div #events-space { div #events-rows {} }
@@ -153,7 +161,7 @@ fn operation_list() -> Markup {
         div.tools {
             label {
                 "show "
-                select #timeline-filter {
+                select #timeline-filter autocomplete="off" {
                     option value="all" { "all operations" }
                     option value="offending" { "wrong operations" }
                     option value="not ok" { "operations without success" }

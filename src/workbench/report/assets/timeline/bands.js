@@ -7,7 +7,7 @@ const VALUE_INK = "#0f172a";
 // These roles have the same colour in each report.
 const ROLES = ["follower", "candidate", "leader"];
 
-const faultsInView = () => data.faults.filter((fault) => fault.from <= to && (fault.to ?? last) >= from);
+const faultsInView = () => data.faults.filter((fault) => fault.from <= view.to && (fault.to ?? last) >= view.from);
 
 // Returns the lane, the colour and the label of each node that a partition cuts off from others. Four colours tell the sides apart.
 /** @param {Fault} fault */
@@ -47,7 +47,7 @@ const drawFaults = () => {
 let colouring = { key: "", places: new Map() };
 
 const chooseColours = () => {
-  const key = field("timeline-colour").value;
+  const key = view.colour;
   const changes = [...states.values()].flatMap((byKey) => {
     const own = key ? byKey.get(key) : undefined;
     return own ? own.values.map((value, index) => ({ value, event: own.events[index] })) : [];
@@ -74,7 +74,7 @@ const drawState = (byKey, name) => {
   const size = Math.min(STRIP_HEIGHT, lane.height);
 
   // At most one value per pixel.
-  for (let index = Math.max(0, lowerBound(changes.events, from, timeOf) - 1); timeOf(changes.events[index]) < to; ) {
+  for (let index = Math.max(0, lowerBound(changes.events, view.from, timeOf) - 1); timeOf(changes.events[index]) < view.to; ) {
     const value = changes.values[index], left = Math.max(x(timeOf(changes.events[index])), LABEL);
     const right = Math.min(x(timeOf(changes.events[index + 1])), width);
     if (value !== null) fill(valueColour(value), 1, left, lane.top, Math.max(right - left - 1, 1), size);

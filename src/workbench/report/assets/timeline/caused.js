@@ -8,12 +8,23 @@ const wrongCalls = data.opening?.calls ?? [];
 /** @param {Message} message */
 const clientOf = (message) => [message.src, message.dest].find((name) => /^c\d+$/.test(name));
 
-// Returns the operation of a client's request or response, or null.
-/** @param {Message} message */
-const operationOf = (message) => {
-  const list = byClient.get(clientOf(message)) ?? [];
-  const operation = list[lowerBound(list, message.at + 0.5, (operation) => operation.invoked) - 1];
-  return operation && message.at <= operation.completed ? operation : null;
+// Returns the request to which a message for a client responds, or null.
+/** @param {Message} response */
+const requestOf = ({ place: end, dest, body }) => {
+  for (let place = end - 1; place >= 0; place--) {
+    const one = messageLines[place].includes('"' + dest + '"') ? message(place) : null;
+    if (one?.src === dest && one.body.msg_id === body.in_reply_to) return one;
+  }
+  return null;
+};
+
+// Returns the operation of a client's request or response, or null. A late response arrives during a later operation.
+/** @param {Message} one */
+const operationOf = (one) => {
+  const client = clientOf(one), list = byClient.get(client) ?? [];
+  const request = one.dest === client ? requestOf(one) : one;
+  const operation = request && list[lowerBound(list, request.at + 0.5, (operation) => operation.invoked) - 1];
+  return operation && request.at <= operation.completed ? operation : null;
 };
 
 // Returns the values that only this operation writes. If a message contains these values, the operation caused it.
@@ -42,7 +53,8 @@ const exchangedFor = (operation) => {
     const { src, dest, body } = message(place);
     const isCall = hasCalls && src === node && body.msg_id !== undefined && body.in_reply_to === undefined;
     if (isCall) calls.add(dest + " " + src + " " + body.msg_id);
-    if (isCall || src === client || dest === client || calls.has(src + " " + dest + " " + body.in_reply_to)) places.push(place);
+    const isOwn = (src === client || dest === client) && operationOf(message(place)) === operation;
+    if (isCall || isOwn || calls.has(src + " " + dest + " " + body.in_reply_to)) places.push(place);
   }
   return places;
 };
@@ -50,7 +62,7 @@ const exchangedFor = (operation) => {
 // Returns the messages between nodes that have a value, from a time on.
 /** @param {unknown} value @param {number} start */
 const carrying = (value, start) => {
-  const plain = JSON.stringify(value).replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
+  const plain = literalPattern(JSON.stringify(value));
   const pattern = new RegExp("(^|[^\\d.\\w\"-])" + plain + "(?![\\d.\\w])");
   const ids = /"(msg_id|in_reply_to|id)": ?-?\d+/g;
 

@@ -65,6 +65,22 @@ const sent = Float64Array.from(messageLines, (line) => {
   return +line.slice(start, line.indexOf(",", start));
 });
 
+// The last arrival of each message. For a message that did not arrive, the time at which it was sent.
+const lastArrival = sent.map((at, place) => {
+  const line = messageLines[place], end = line.indexOf("]");
+  return line[end - 1] === "[" ? at : +line.slice(Math.max(line.lastIndexOf(",", end), line.lastIndexOf("[", end)) + 1, end);
+});
+
+// Returns the places of the messages that were on their way at some time of a span.
+/** @param {Span} span */
+const placesDuring = ({ from, to }) => {
+  const places = [];
+  for (let place = 0; sent[place] <= to; place++) {
+    if (lastArrival[place] >= from) places.push(place);
+  }
+  return places;
+};
+
 // Returns JSON without its spaces, and without the escapes that protect the page. Numbers keep their digits.
 /** @param {string} json */
 const plainJson = (json) => {
@@ -101,15 +117,7 @@ class Message {
   }
 }
 
-const parsed = new Map();
-/** @param {number} place @returns {Message} */
-const message = (place) => {
-  if (!parsed.has(place)) {
-    if (parsed.size >= PARSED_MAX) parsed.clear();
-    parsed.set(place, new Message(place));
-  }
-  return parsed.get(place);
-};
+const message = cached(PARSED_MAX, (/** @type {number} */ place) => new Message(place));
 
 // Returns -1 if the page has no message with this id. Messages are numbered in the order in which they were sent.
 /** @param {number} id */

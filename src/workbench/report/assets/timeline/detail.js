@@ -23,14 +23,14 @@ const fieldLines = (json) => {
 const spaced = (json) => json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|,(?! )/g, (token) => (token === "," ? ", " : token));
 
 /** @param {Message} one */
-const fateOf = (one) => element("strong", { class: one.received.length ? "ok" : "fail" }, one.fate);
+const fateOf = (one) => element("strong", { class: one.received.length ? "ok" : "fail" }, ...withWholeTimes(one.fate));
 
 /** @param {string} title @param {number[]} list */
 const stderrDetail = (title, list) => {
   if (!list.length) return [];
   const omitted = list.length > STDERR_MAX ? " (the last " + STDERR_MAX + " of " + thousands(list.length) + " lines)" : "";
   const lastLines = list.slice(-STDERR_MAX).map((event) => describe(event).text);
-  return [element("p", { class: "note" }, title + omitted), element("pre", {}, lastLines.join("\n"))];
+  return [element("p", { class: "note" }, title + omitted), element("pre", {}, ...wrappable(lastLines.join("\n")))];
 };
 
 /** @param {number} place */
@@ -39,15 +39,15 @@ const messageRow = (place) => {
   return element("tr", { class: one.received.length ? "" : "lost" },
     element("td", {}, link("msg=" + one.id, seconds(one.at, 6))),
     element("td", {}, one.route + " " + cut(one.type, TYPE_MAX)),
-    element("td", { class: "body" }, cut(one.text, 160), element("div", { class: "note" }, one.fate)));
+    element("td", { class: "body" }, ...wrappable(cut(one.text, 160)), element("div", { class: "note" }, ...withWholeTimes(one.fate))));
 };
 
 /** @param {number[]} places */
 const messagesDetail = (places) => {
   if (!places.length) return messageLines.length ? [element("p", { class: "note" }, "Its messages are not in the journal")] : [];
   const sheets = Math.ceil(places.length / SHEET);
-  sheet = clamp(sheet, 0, sheets - 1);
-  const rows = places.slice(sheet * SHEET, (sheet + 1) * SHEET).map(messageRow);
+  const sheet = Math.min(view.sheet, sheets);
+  const rows = places.slice((sheet - 1) * SHEET, sheet * SHEET).map(messageRow);
   const parts = [
     element("p", { class: "note" }, counted(places.length, "message") + ": its own, the calls of its node meanwhile, and those with its value"),
     element("div", { class: "wide" }, element("table", {}, element("tbody", {}, ...rows))),
@@ -55,8 +55,9 @@ const messagesDetail = (places) => {
   if (sheets === 1) return parts;
 
   /** @param {number} by @param {string} label */
-  const turn = (by, label) => element("button", { type: "button", onclick: () => { sheet += by; showDetail(); writeAddress(); } }, label);
-  const note = element("span", { class: "note" }, "sheet " + (sheet + 1) + " of " + sheets);
+  const turn = (by, label) =>
+    element("button", { type: "button", onclick: () => changeView({ sheet: clamp(sheet + by, 1, sheets) }) }, label);
+  const note = element("span", { class: "note" }, "sheet " + sheet + " of " + sheets);
   return [...parts, element("p", { class: "tools" }, turn(-1, "previous messages"), turn(1, "next messages"), note)];
 };
 
@@ -69,9 +70,10 @@ const evidenceDetail = (place) => {
 
 // What is wrong with the first wrong operation, and the messages that explain it.
 const reasonDetail = () => [
-  ...(data.opening.reason ? [element("p", { class: "fail" }, data.opening.reason.split("; ")[0])] : []),
+  ...(data.opening.reason ? [element("p", { class: "fail" }, ...withWholeTimes(data.opening.reason.split("; ")[0]))] : []),
   ...evidence.places.map(evidenceDetail),
-  ...wrongCalls.flatMap(({ title, lines }) => [element("p", { class: "note" }, title), element("pre", { class: "calls" }, lines.join("\n"))]),
+  ...wrongCalls.flatMap(({ title, lines }) =>
+    [element("p", { class: "note" }, title), element("pre", { class: "calls" }, ...wrappable(lines.join("\n")))]),
 ];
 
 // Leads from the moment of the damage to the operation that shows it.
@@ -88,8 +90,8 @@ const operationDetail = (operation) => {
   const result = resultText(operation), isWrong = wrong.has(index);
   const span = " from " + seconds(invoked, 6) + " to " + seconds(completed, 6) + (operation.final ? ", final phase" : "");
   return [
-    element("h3", {}, "Operation " + index + ": " + requestText(operation)),
-    element("p", {}, client + (node ? " → " + node : "") + span + ": ",
+    element("h3", {}, ...wrappable("Operation " + index + ": " + requestText(operation))),
+    element("p", {}, ...withWholeTimes(client + (node ? " → " + node : "") + span + ": "),
       element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " → " + spaced(result)),
     ...(index === data.opening?.operation ? reasonDetail() : []),
     ...stderrDetail("stderr of " + node + " during the operation", stderrDuring(operation)),
@@ -103,7 +105,7 @@ const messageDetail = (one) => {
   const name = operation && link("op=" + operation.index, "operation " + operation.index + ": " + cut(requestText(operation), 120));
   return [
     element("h3", {}, "Message " + one.id + ": " + one.route),
-    element("p", {}, "sent at " + seconds(one.at, 6) + ", ", fateOf(one)),
+    element("p", {}, ...withWholeTimes("sent at " + seconds(one.at, 6) + ", "), fateOf(one)),
     element("pre", {}, fieldLines(one.text)),
     ...(operation ? [element("p", {}, "Part of ", name, ".")] : []),
   ];
@@ -113,7 +115,7 @@ const messageDetail = (one) => {
 const eventDetail = (event) => {
   const { who, verb, text } = describe(event);
   const title = verb + (who ? " of " + who : "") + " at " + seconds(events.times[event], 6);
-  return [element("h3", {}, title), element("pre", {}, text)];
+  return [element("h3", {}, ...withWholeTimes(title)), element("pre", {}, ...wrappable(text))];
 };
 
 const showDetail = () => {

@@ -14,9 +14,9 @@ const pen = canvas.getContext("2d");
 const colours = {};
 let width = 0, height = 0;
 /** @param {number} at */
-const x = (at) => LABEL + ((at - from) / (to - from)) * (width - LABEL);
+const x = (at) => LABEL + ((at - view.from) / (view.to - view.from)) * (width - LABEL);
 /** @param {number} pixel */
-const timeAt = (pixel) => from + ((pixel - LABEL) / (width - LABEL)) * (to - from);
+const timeAt = (pixel) => view.from + ((pixel - LABEL) / (width - LABEL)) * (view.to - view.from);
 
 const readColours = () => {
   const style = getComputedStyle(canvas);
@@ -74,7 +74,7 @@ const placesOfCallout = ({ text, left, right, y }, taken) => {
     .sort((a, b) => b.text.length - a.text.length);
   const nearby = [-1, 1, -2, 2].map((rows) =>
     box(width - LABEL, y + rows * (TEXT_HEIGHT + 4), (length) => clamp((left + right - length) / 2, LABEL, width - length)));
-  return [...beside, ...nearby].filter((box) => box.left >= LABEL && box.right <= width && box.y > 7 && box.y < height - 7);
+  return [...beside, ...nearby].filter((box) => box.left >= LABEL && box.right <= width && box.y > AXIS && box.y < height - 7);
 };
 
 const drawLabels = () => {
@@ -122,11 +122,11 @@ const drawLanes = () => {
 };
 
 const drawAxis = () => {
-  const rough = Math.max((to - from) / Math.max(2, (width - LABEL) / 90), data.lines ? 1000 : 1);
+  const rough = Math.max((view.to - view.from) / Math.max(2, (width - LABEL) / 90), data.lines ? 1000 : 1);
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = [1, 2, 5, 10].map((times) => times * power).find((step) => step >= rough);
   const digits = clamp(Math.ceil(6 - Math.log10(step)), 0, 6);
-  for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
+  for (let at = Math.ceil(view.from / step) * step; at <= view.to; at += step) {
     fill(colours.faint, 1, x(at), AXIS - 4, 1, 4);
     labels.push({ text: seconds(at, digits), left: x(at) + 3, y: AXIS / 2 - 1, colour: colours.faint });
   }
@@ -176,14 +176,14 @@ const callOutMessage = (one) => {
   callouts.push({ text, left: x(one.at) - 2, right: endX + 2, y, colour: one.received.length ? colours.select : colours.fail });
 };
 
-// Returns the number of messages that were sent in the visible span, or shortly before it.
+// Returns the number of messages in view.
 const drawMessages = () => {
-  const start = lowerBound(sent, from - (to - from) / 10), end = lowerBound(sent, to);
-  for (let place = start; place < end && end - start <= DRAWN_MAX; place++) {
+  const inView = placesDuring(view), count = inView.length;
+  for (const place of count <= DRAWN_MAX ? inView : []) {
     const one = message(place), lane = laneOf.get(one.src);
     // Many lines would hide the selection, so they are paler.
-    drawMessage(one, clamp(width / 8 / (end - start), 0.08, 0.5));
-    if (end - start <= LABELLED_MAX && lane && !clientOf(one)) {
+    drawMessage(one, clamp(width / 8 / count, 0.08, 0.5));
+    if (count <= LABELLED_MAX && lane && !clientOf(one)) {
       labels.push({ text: cut(one.type, 24), left: x(one.at) + 4, y: middle(lane), colour: colours.faint });
     }
   }
@@ -191,7 +191,7 @@ const drawMessages = () => {
   selected.places.slice(0, DRAWN_MAX).forEach((place) => drawMessage(message(place)));
   const places = new Set(selected.message ? [selected.message.place, ...evidence.places] : evidence.places);
   places.forEach((place) => callOutMessage(message(place)));
-  return end - start;
+  return count;
 };
 
 /** @param {Operation} operation */
@@ -208,7 +208,7 @@ const barColour = ({ index, type }) => (wrong.has(index) ? colours.fail : type =
 const drawOperations = (lane) => {
   const list = lane.operations;
   let drawnTo = -Infinity;
-  for (let place = lowerBound(list, from, (operation) => operation.completed); list[place]?.invoked <= to; place++) {
+  for (let place = lowerBound(list, view.from, (operation) => operation.completed); list[place]?.invoked <= view.to; place++) {
     const operation = list[place], { left, right, top, size } = barOf(operation);
     // Skip bars that cover only pixels of earlier bars.
     if (right < drawnTo + 1 && operation.type === "ok" && !wrong.has(operation.index)) continue;
@@ -251,7 +251,7 @@ const callOutOperation = (operation) => {
 const drawTexts = (list, name) => {
   const lane = laneOf.get(name), timeOf = (/** @type {number} */ event) => events.times[event];
   // At most one mark per pixel.
-  for (let place = lowerBound(list, from, timeOf); timeOf(list[place]) <= to; ) {
+  for (let place = lowerBound(list, view.from, timeOf); timeOf(list[place]) <= view.to; ) {
     const left = x(timeOf(list[place])), size = Math.min(5, lane.height / 2);
     fill(colours.stderr, 1, left - 1, lane.top + lane.height - size - 1, 3, size);
     place = Math.max(place + 1, lowerBound(list, timeAt(left + 1), timeOf));
@@ -277,7 +277,7 @@ const noteText = (messages) => {
   if (faults.length > 3) names.push("and " + (faults.length - 3) + " more");
 
   const count = counted(messages, "message") + " in view" + (messages > DRAWN_MAX ? ": zoom in to see them" : "");
-  return (messageLines.length ? count : "") + (names.length ? "; faults: " + names.join(", ") : "");
+  return [messageLines.length && count, names.length && "faults: " + names.join(", ")].filter(Boolean).join("; ");
 };
 
 const draw = () => {
@@ -310,7 +310,7 @@ const draw = () => {
   drawLabels();
   pen.restore();
 
-  $("timeline-note").textContent = noteText(messages);
+  $("timeline-note").replaceChildren(...withWholeTimes(noteText(messages)));
   const sides = faultsInView().slice(0, 3).flatMap(sidesOf).map(({ lane, text }) => ({ text: lane.name + " " + text }));
   canvas.setAttribute("aria-description", [...callouts, ...sides].map(({ text }) => cut(text, 200)).join("; "));
 };

@@ -20,20 +20,18 @@ eventList.style.setProperty("--who", Math.max(3, ...nodeLanes.map(({ name }) => 
 // The events that pass the filters.
 /** @type {number[]} */
 let listedEvents = [];
-// The selection by which the list is filtered, or null. It stays while the reader selects its rows.
-/** @type {Set<number> | null} */
-let onlyRelated = null;
+// The event at which the list stands, even if a filter hides it.
+let anchor = 0;
 
 const searchTexts = new Array(events.count);
 /** @param {number} event */
 const searchText = (event) => {
   if (searchTexts[event] === undefined) {
     const { who, verb, text } = describe(event);
-    searchTexts[event] = (who + " " + verb + " " + text).toLowerCase();
+    searchTexts[event] = who + " " + verb + " " + text;
   }
   return searchTexts[event];
 };
-const searched = () => field("events-find").value.trim().toLowerCase();
 
 const rowHeight = () => parseFloat(getComputedStyle(eventList).getPropertyValue("--row"));
 const visibleRows = () => Math.max(1, Math.floor(eventList.clientHeight / rowHeight()));
@@ -41,18 +39,8 @@ const topRowMax = () => Math.max(0, listedEvents.length - visibleRows());
 const scrollPerRow = () => (eventList.scrollHeight - eventList.clientHeight) / (topRowMax() || 1) || 1;
 const topRow = () => clamp(Math.round(eventList.scrollTop / scrollPerRow()), 0, topRowMax());
 
-// Returns the text of a row with the first match marked. If the match is far from the start, the start is left out.
-/** @param {string} text @param {string} word */
-const markedText = (text, word) => {
-  const match = word ? text.toLowerCase().indexOf(word) : -1;
-  if (match < 0) return [cut(text, ROW_TEXT_MAX)];
-  const before = match > 40 ? text.slice(0, 12) + "…" + text.slice(match - 16, match) : text.slice(0, match);
-  const end = match + word.length;
-  return [before, element("mark", {}, text.slice(match, end)), cut(text.slice(end), ROW_TEXT_MAX)];
-};
-
-/** @param {number} event */
-const eventRow = (event) => {
+/** @param {number} event @param {RegExp | null} pattern */
+const eventRow = (event, pattern) => {
   const { who, verb, type, text } = describe(event);
   const attributes = {
     id: "event-" + event,
@@ -62,11 +50,11 @@ const eventRow = (event) => {
     "data-event": event,
   };
   return element("div", attributes,
-    element("span", { class: "time" }, seconds(events.times[event], 6).replace(/ s$/, "")),
+    element("span", { class: "time" }, seconds(events.times[event], 6)),
     element("span", { class: who === data.opening?.node ? "who fail" : "who" }, who),
     element("span", { class: "verb" }, verb),
     element("span", { class: "type" }, cut(type ?? "", TYPE_MAX)),
-    element("span", { class: "text" }, ...markedText(text, searched())));
+    element("span", { class: "text" }, ...markedText(text, pattern, ROW_TEXT_MAX)));
 };
 
 // The first row that is shown, and the size of the list then. After a change of its size, the list shows the same row.
@@ -83,9 +71,9 @@ const showEventRows = () => {
   }
   shown.size = size;
 
-  const { top } = shown;
+  const { top } = shown, pattern = searchPattern(view.find);
   $("events-rows").style.height = eventList.clientHeight + "px";
-  $("events-rows").replaceChildren(...listedEvents.slice(top, top + visibleRows() + 1).map(eventRow));
+  $("events-rows").replaceChildren(...listedEvents.slice(top, top + visibleRows() + 1).map((event) => eventRow(event, pattern)));
   if ($("event-" + selected.event)) eventList.setAttribute("aria-activedescendant", "event-" + selected.event);
   else eventList.removeAttribute("aria-activedescendant");
 };
@@ -94,45 +82,59 @@ const sizeEventList = () => {
   $("events-space").style.height = Math.min(listedEvents.length * rowHeight(), SPACE_MAX) + "px";
 };
 
-// Scrolls to an event, or to the next one that is listed. Most rows are above it, because causes come first.
-/** @param {number} event */
-const scrollToEvent = (event) => {
-  const row = lowerBound(listedEvents, event), top = topRow();
-  if (row < top || row >= top + visibleRows()) eventList.scrollTop = (row - Math.floor(visibleRows() * 0.75)) * scrollPerRow();
+/** @param {number} row */
+const scrollToRow = (row) => {
+  eventList.scrollTop = row * scrollPerRow();
   showEventRows();
 };
 
-const filterEvents = () => {
-  const word = searched(), node = field("events-node").value, kinds = KIND_FILTERS[field("events-kind").value];
-  // Servers send far more than their clients, so their sockets are listed only on request.
-  const isFolded = !kinds && !word && !onlyRelated, wantsSockets = kinds === KIND_FILTERS.sockets;
-  /** @param {number} event */
-  const folds = (event) => isFolded && event !== selected.event && events.kinds[event] !== DROP && isOfSocket(event);
-  listedEvents = eventsBetween(0, Infinity, (event) =>
-    !folds(event)
-    && (!wantsSockets || isOfSocket(event))
-    && (!onlyRelated || onlyRelated.has(event))
-    && (!kinds || kinds.includes(events.kinds[event]))
-    && (!node || concerns(event, node))
-    && (!word || searchText(event).includes(word)));
+// Returns the first row at or after a time.
+/** @param {number} at */
+const rowAt = (at) => lowerBound(listedEvents, at, (event) => events.times[event]);
 
-  const part = listedEvents.length < events.count ? thousands(listedEvents.length) + " of " : "";
-  const hint = isFolded && !node && part ? '; for the others, choose the kind "sockets"' : "";
-  $("events-note").textContent = part + counted(events.count, "event") + hint;
-  sizeEventList();
-  eventList.scrollTop = 0;
-  scrollToEvent(selected.event ?? 0);
+// Anchors the list at the selection if that is in view, or else at the start of a view that has moved.
+/** @param {boolean} hasMoved */
+const anchorEventList = (hasMoved) => {
+  const own = [selected.event, ...selected.related].find((event) => isInView(events.times[event]));
+  anchor = own ?? (hasMoved ? lowerBound(events.times, view.from) : anchor);
 };
 
-// Follows a new selection, and the button that filters by it.
-const showEventList = () => {
-  const button = field("events-related"), previous = onlyRelated;
-  button.disabled = !selected.address;
-  if (!selected.address) button.setAttribute("aria-pressed", "false");
+// Scrolls to the anchor. Most rows are above a selection, because causes come first. Other rows are those of the view.
+const scrollToAnchor = () => {
+  const row = lowerBound(listedEvents, anchor), top = topRow(), count = visibleRows();
+  if (listedEvents[row] === selected.event) scrollToRow(row >= top && row < top + count ? top : row - Math.floor(count * 0.75));
+  else scrollToRow(clamp(row, rowAt(view.from), rowAt(view.to + 1) - count));
+};
 
-  const isRowOfList = selected.address?.startsWith("event=") && previous?.has(selected.event);
-  onlyRelated = !isPressed(button) ? null : isRowOfList ? previous : selected.related;
-  if (onlyRelated !== previous) filterEvents();
-  else if (selected.event !== null) scrollToEvent(selected.event);
-  else showEventRows();
+// When the reader scrolls all rows of the view out of the list, the timeline follows.
+const followScrolling = () => {
+  const before = shown.top;
+  showEventRows();
+  if (shown.top === before || !listedEvents.length) return;
+
+  const visible = listedEvents.slice(shown.top, shown.top + visibleRows());
+  anchor = visible[0];
+  if (!visible.some((event) => isInView(events.times[event]))) moveTimeline(spanWith(events.times[anchor]));
+};
+
+// Servers send far more than their clients, so their sockets are listed only on request.
+const foldsSockets = () => !view.kind && !view.find.trim() && !view.only;
+/** @param {number | null} event */
+const isFoldedAway = (event) => event !== null && foldsSockets() && events.kinds[event] !== DROP && isOfSocket(event);
+
+const filterEvents = () => {
+  const { node, kind, only } = view, pattern = searchPattern(view.find), kinds = KIND_FILTERS[kind];
+  const related = only ? selectionAt(only).related : null;
+  listedEvents = eventsBetween(0, Infinity, (event) =>
+    (event === selected.event || !isFoldedAway(event))
+    && (kind !== "sockets" || isOfSocket(event))
+    && (!related || related.has(event))
+    && (!kinds || kinds.includes(events.kinds[event]))
+    && (!node || concerns(event, node))
+    && (!pattern || pattern.test(searchText(event))));
+
+  const part = listedEvents.length < events.count ? thousands(listedEvents.length) + " of " : "";
+  const hint = foldsSockets() && !node && part ? '; for the others, choose the kind "sockets"' : "";
+  $("events-note").textContent = part + counted(events.count, "event") + hint;
+  sizeEventList();
 };

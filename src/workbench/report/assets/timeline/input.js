@@ -1,33 +1,29 @@
-// Mouse and keyboard.
+// The mouse, the controls and the links.
 
 // Maximum distance of a click from its target, in pixels.
 const REACH = 7;
 
-const refresh = () => {
-  draw();
-  showDetail();
-  showStates();
-  showEventList();
-  turnToSelectedOperation();
+// Selects an item, or nothing. "Only selection" follows it.
+/** @param {string} selection @param {Partial<View>} [others] */
+const select = (selection, others = {}, isStep = true) => {
+  const page = selectionAt(selection).operation || paging.page === 1 ? 0 : paging.page;
+  changeView({ selection, only: view.only && selection, sheet: 1, page, ...others }, isStep);
 };
+// Selects a row of the events. The timeline keeps its scale, and the list its rows.
+/** @param {number} event @param {boolean} isStep */
+const selectRow = (event, isStep) => select("event=" + event, { ...spanWith(events.times[event]), only: view.only }, isStep);
 
-/** @param {string} address */
-const go = (address) => { location.hash = address; };
-
-/** @param {number} start @param {number} end */
-const showSpan = (start, end) => {
-  view(start, end);
-  draw();
-  writeAddress();
-};
 /** @param {number} times @param {number} [centre] */
 const zoom = (times, centre) => {
-  const at = events.times[selected.event];
-  centre ??= at >= from && at <= to ? at : (from + to) / 2;
-  showSpan(centre - (centre - from) * times, centre + (to - centre) * times);
+  const { from, to } = view, at = events.times[selected.event];
+  centre ??= isInView(at) ? at : (from + to) / 2;
+  changeView(spanOf(centre - (centre - from) * times, centre + (to - centre) * times));
 };
+/** @param {Span} span @param {number} share */
+const movedSpan = ({ from, to }, share) => spanOf(from + (to - from) * share, to + (to - from) * share);
 /** @param {number} share */
-const pan = (share) => showSpan(from + (to - from) * share, to + (to - from) * share);
+const pan = (share) => changeView(movedSpan(view, share));
+const showAll = () => changeView(spanOf(first, last));
 
 // Returns the item with the smallest distance, if it is within reach.
 /** @type {<T>(items: T[], distanceOf: (item: T) => number) => T | null} */
@@ -65,8 +61,7 @@ const textNear = (px, lane) => {
 
 /** @param {number} px @param {number} py */
 const messageNear = (px, py) => {
-  const start = lowerBound(sent, from - (to - from) / 10), end = lowerBound(sent, to);
-  const drawn = end - start <= DRAWN_MAX ? Array.from({ length: end - start }, (_, index) => start + index) : [];
+  const inView = placesDuring(view), drawn = inView.length <= DRAWN_MAX ? inView : [];
   const messages = [...evidence.places, ...selected.places.slice(0, DRAWN_MAX), ...drawn].map(message);
   return nearest(messages, (one) => Math.min(...segmentsOf(one).map((segment) => distanceToSegment(px, py, segment))));
 };
@@ -77,7 +72,7 @@ const pointOf = (event) => {
   return [event.clientX - box.left, event.clientY - box.top];
 };
 
-// Returns the address of the item at a point of the canvas, or null.
+// Returns the address of the item at a point of the canvas. It is empty if there is none.
 /** @param {number} px @param {number} py */
 const addressAt = (px, py) => {
   const lane = lanes.find(({ top, height }) => py >= top && py < top + height);
@@ -87,21 +82,23 @@ const addressAt = (px, py) => {
   const text = lane && py > lane.top + lane.height - REACH - 2 ? textNear(px, lane) : null;
   if (text !== null) return "event=" + text;
   const one = messageNear(px, py);
-  return one && "msg=" + one.id;
+  return one ? "msg=" + one.id : "";
 };
 
 // A click beside all items selects nothing, and moves the list to that time.
 /** @param {Point} point */
 const clickCanvas = ([px, py]) => {
   const address = addressAt(px, py);
-  if (!address) scrollToEvent(lowerBound(events.times, timeAt(px)));
-  go(withSpan(address));
+  select(address);
+  if (address) return;
+  anchor = lowerBound(events.times, timeAt(px));
+  scrollToAnchor();
 };
 
-/** @type {{ x: number, from: number, to: number, moved: boolean } | null} */
+/** @type {{ x: number, span: Span, moved: boolean } | null} */
 let grabbed = null;
 canvas.addEventListener("pointerdown", (event) => {
-  grabbed = { x: event.clientX, from, to, moved: false };
+  grabbed = { x: event.clientX, span: view, moved: false };
   canvas.setPointerCapture(event.pointerId);
 });
 canvas.addEventListener("pointermove", (event) => {
@@ -110,17 +107,17 @@ canvas.addEventListener("pointermove", (event) => {
     return;
   }
   grabbed.moved ||= Math.abs(event.clientX - grabbed.x) > 3;
-  if (!grabbed.moved) return;
-  const by = ((grabbed.x - event.clientX) / (width - LABEL)) * (grabbed.to - grabbed.from);
-  view(grabbed.from + by, grabbed.to + by);
-  draw();
+  if (grabbed.moved) showView({ ...view, ...movedSpan(grabbed.span, (grabbed.x - event.clientX) / (width - LABEL)) });
 });
 canvas.addEventListener("pointerup", (event) => {
   if (grabbed && !grabbed.moved) clickCanvas(pointOf(event));
-  else writeAddress();
+  else changeView({});
   grabbed = null;
 });
-canvas.addEventListener("pointercancel", () => { grabbed = null; });
+canvas.addEventListener("pointercancel", () => {
+  grabbed = null;
+  changeView({});
+});
 canvas.addEventListener("wheel", (event) => {
   const isSideways = Math.abs(event.deltaX) > Math.abs(event.deltaY);
   if (!isSideways && !event.ctrlKey && !event.metaKey && !canvas.matches(":focus")) return;
@@ -129,82 +126,47 @@ canvas.addEventListener("wheel", (event) => {
   else zoom(1.0015 ** event.deltaY, timeAt(pointOf(event)[0]));
 }, { passive: false });
 
-/** @param {HTMLElement} target @param {Record<string, () => void>} actions */
-const onKeys = (target, actions) => target.addEventListener("keydown", (event) => {
-  if (!Object.hasOwn(actions, event.key) || event.ctrlKey || event.metaKey || event.altKey) return;
-  event.preventDefault();
-  actions[event.key]();
-});
-
-// From a message or another event, the next operation is the first that starts later.
-/** @param {1 | -1} by */
-const stepOperation = (by) => {
-  const at = events.times[selected.event] ?? selected.message?.at ?? -by * Infinity;
-  const later = lowerBound(operations, at + 1, (operation) => operation.invoked);
-  const index = selected.operation ? selected.operation.index + by : by > 0 ? later : later - 1;
-  if (operations[index]) go("op=" + index);
-};
-onKeys(canvas, {
-  ArrowLeft: () => pan(-0.2), ArrowRight: () => pan(0.2),
-  "+": () => zoom(0.6), "=": () => zoom(0.6), "-": () => zoom(1 / 0.6), "0": () => showSpan(first, last),
-  n: () => stepOperation(1), p: () => stepOperation(-1), Escape: () => go(withSpan()),
-});
-
-// Selects a row. The timeline keeps its scale.
-/** @param {number} event */
-const selectEvent = (event) => {
-  selected = selectionOfEvent(event);
-  sheet = 0;
-  reveal(events.times[event]);
-  writeAddress();
-  refresh();
-};
-/** @param {number} by */
-const stepEvent = (by) => {
-  if (!listedEvents.length) return;
-  const row = selected.event === null ? topRow() : lowerBound(listedEvents, selected.event);
-  // If the selection is not listed, `row` is already the next one.
-  const next = clamp(row + by - (by > 0 && listedEvents[row] !== selected.event ? 1 : 0), 0, listedEvents.length - 1);
-  const top = topRow();
-  eventList.scrollTop = clamp(top, next - visibleRows() + 1, next) * scrollPerRow();
-  selectEvent(listedEvents[next]);
-};
-onKeys(eventList, {
-  ArrowUp: () => stepEvent(-1), ArrowDown: () => stepEvent(1),
-  PageUp: () => stepEvent(-visibleRows()), PageDown: () => stepEvent(visibleRows()),
-  Home: () => stepEvent(-Infinity), End: () => stepEvent(Infinity), Escape: () => go(withSpan()),
-});
-onKeys($("events-find"), { Enter: () => stepEvent(1) });
-eventList.addEventListener("scroll", showEventRows);
+eventList.addEventListener("scroll", followScrolling);
 eventList.addEventListener("click", ({ target }) => {
   /** @type {HTMLElement | null} */
   const row = /** @type {Element} */ (target).closest(".row");
   // Dragging over a row selects its text.
-  if (row && getSelection().isCollapsed) selectEvent(+row.dataset.event);
+  if (row && getSelection().isCollapsed) selectRow(+row.dataset.event, true);
 });
 
 /** @param {string} id @param {string} type @param {(event: Event) => void} act */
 const on = (id, type, act) => $(id).addEventListener(type, act);
 on("timeline-in", "click", () => zoom(0.5));
 on("timeline-out", "click", () => zoom(2));
-on("timeline-all", "click", () => showSpan(first, last));
-on("timeline-lanes", "click", () => { toggle($("timeline-lanes")); draw(); });
-on("timeline-colour", "change", () => { chooseColours(); draw(); });
-on("events-find", "input", filterEvents);
-on("events-node", "change", filterEvents);
-on("events-kind", "change", filterEvents);
-on("events-related", "click", () => { toggle($("events-related")); showEventList(); });
-on("timeline-previous", "click", () => { page--; showOperationList(); });
-on("timeline-next", "click", () => { page++; showOperationList(); });
-on("timeline-filter", "change", () => { page = 0; showOperationList(); });
-on("timeline-find", "input", () => { page = 0; showOperationList(); });
+on("timeline-all", "click", showAll);
+on("timeline-lanes", "click", () => changeView({ tall: !view.tall }));
+on("events-related", "click", () => changeView({ only: view.only ? "" : view.selection }));
+on("timeline-previous", "click", () => turnPage(-1));
+on("timeline-next", "click", () => turnPage(1));
+for (const [name, id] of CONTROLS) {
+  const page = name === "show" || name === "with" ? { page: 0 } : {};
+  on(id, $(id) instanceof HTMLSelectElement ? "change" : "input", () => changeView({ [name]: field(id).value, ...page }));
+}
 
-// A link to an operation or a message can be far from the timeline, and a picture's link names the page's file.
+/** @param {MouseEvent} event */
+const isPlainClick = (event) => event.type === "click" && !event.ctrlKey && !event.metaKey && !event.shiftKey;
+
+// A link to an item keeps the filters. It can be far from the timeline, and a picture's link names the page's file.
 document.addEventListener("click", (event) => {
   const target = /** @type {Element} */ (event.target);
-  const address = target.closest("a")?.getAttribute("href")?.match(/^(?:index\.html)?#((?:op|msg)=\d+)$/)?.[1];
-  if (!address || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  const address = target.closest("a")?.getAttribute("href")?.match(/^(?:index\.html)?#((?:op|msg|event)=\d+)$/)?.[1];
+  if (!address || !isPlainClick(event)) return;
   event.preventDefault();
-  go(address);
-  if (!target.closest("#timeline-panes")) $("timeline-panes").scrollIntoView({ block: "nearest" });
+  const isFar = !target.closest("#timeline-panes"), selection = selectionAt(address);
+  select(selection.address, selection.address ? spanAround(selection) : {});
+  if (isFar) $("timeline-panes").scrollIntoView({ block: "nearest" });
 });
+
+// A link to a section gets the view when the reader copies it, or opens it in a new tab.
+for (const link of document.querySelectorAll("nav a[href^='#']")) {
+  const address = link.getAttribute("href");
+  /** @param {Event} event */
+  const complete = (event) =>
+    link.setAttribute("href", isPlainClick(/** @type {MouseEvent} */ (event)) ? address : addressOf(viewAt(address, view)));
+  for (const type of ["click", "auxclick", "contextmenu"]) link.addEventListener(type, complete);
+}

@@ -41,7 +41,7 @@ const importantLanes = () => {
 const layOutLanes = () => {
   const fits = totalHeight(lanes) <= LANES_HEIGHT;
   $("timeline-lanes").hidden = fits;
-  const tall = fits || isPressed($("timeline-lanes")) ? new Set(lanes) : importantLanes();
+  const tall = fits || view.tall ? new Set(lanes) : importantLanes();
   const thinHeight = Math.max(LANES_HEIGHT - totalHeight(tall), THIN_LANES_HEIGHT_MIN) / (lanes.length - tall.size);
 
   let top = AXIS;

@@ -41,30 +41,18 @@ const openPicture = (picture) => {
 };
 
 $("events-node").append(...nodeLanes.map(({ name }) => element("option", {}, name)));
-// The address of a section only scrolls the page.
-const namesSection = () => location.hash.startsWith("#section-");
-let firstAddress = location.hash;
-if ((!location.hash || namesSection()) && data.opening) {
-  if (wrong.size) field("timeline-filter").value = "offending";
-  view(data.opening.from, Math.min(data.opening.to, last));
-  firstAddress = withSpan(momentAddress);
-  if (!location.hash) history.replaceState(null, "", firstAddress);
-}
-
 offerStateKeys();
-chooseColours();
 readColours();
-readAddress(firstAddress);
-filterEvents();
-refresh();
+readAddress(true);
 
-window.addEventListener("hashchange", () => {
-  if (namesSection()) return;
-  readAddress(location.hash);
-  refresh();
-});
+window.addEventListener("hashchange", followAddress);
 new ResizeObserver(() => { draw(); showEventRows(); }).observe(eventList);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { readColours(); draw(); });
-// Some pictures come after this script.
-document.addEventListener("DOMContentLoaded", () => document.querySelectorAll(".picture").forEach(openPicture));
+// Some pictures and sections come after this script.
+document.addEventListener("DOMContentLoaded", () => {
+  document.querySelectorAll(".picture").forEach(openPicture);
+  // After a reload or Back, the browser restores the position itself.
+  const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+  if (navigation?.type === "navigate") scrollToPart();
+});
 $("timeline").dataset.ready = "true";

@@ -3,11 +3,11 @@
 const PAGE = 50;
 
 const listedOperations = () => {
-  const filter = field("timeline-filter").value, word = field("timeline-find").value.trim();
-  const chosen = filter === "offending" ? data.offending.map((index) => operations[index])
-    : filter === "not ok" ? operations.filter((operation) => operation.type !== "ok")
+  const pattern = searchPattern(view.with);
+  const chosen = view.show === "offending" ? data.offending.map((index) => operations[index])
+    : view.show === "not ok" ? operations.filter((operation) => operation.type !== "ok")
     : operations;
-  return word ? chosen.filter((operation) => operationText(operation).includes(word)) : chosen;
+  return pattern ? chosen.filter((operation) => pattern.test(operationText(operation))) : chosen;
 };
 
 /** @param {Operation} operation */
@@ -18,20 +18,21 @@ const operationRow = (operation) => {
     element("td", {}, seconds(operation.invoked)),
     element("td", {}, operation.client),
     element("td", {}, data.nodes[operation.node] ?? ""),
-    element("td", { class: "body" }, cut(requestText(operation), 120)),
+    element("td", { class: "body" }, ...wrappable(cut(requestText(operation), 120))),
     element("td", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")),
-    element("td", { class: "body" }, cut(resultText(operation), 200)));
+    element("td", { class: "body" }, ...wrappable(cut(resultText(operation), 200))));
 };
+
+// The page that is shown, from 1, and the number of pages.
+let paging = { page: 1, pages: 1 };
 
 const showOperationList = () => {
   const all = listedOperations(), pages = Math.max(1, Math.ceil(all.length / PAGE));
-  page = clamp(page, 0, pages - 1);
-  $("timeline-list").replaceChildren(...all.slice(page * PAGE, (page + 1) * PAGE).map(operationRow));
-  $("timeline-page").textContent = "page " + (page + 1) + " of " + thousands(pages) + ", " + counted(all.length, "operation");
+  const page = clamp(view.page || Math.floor(all.indexOf(selected.operation) / PAGE) + 1, 1, pages);
+  paging = { page, pages };
+  $("timeline-list").replaceChildren(...all.slice((page - 1) * PAGE, page * PAGE).map(operationRow));
+  $("timeline-page").textContent = "page " + page + " of " + thousands(pages) + ", " + counted(all.length, "operation");
 };
 
-const turnToSelectedOperation = () => {
-  const row = selected.operation ? listedOperations().indexOf(selected.operation) : -1;
-  if (row >= 0) page = Math.floor(row / PAGE);
-  showOperationList();
-};
+/** @param {number} by */
+const turnPage = (by) => changeView({ page: clamp(paging.page + by, 1, paging.pages) });

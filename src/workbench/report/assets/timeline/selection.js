@@ -1,17 +1,9 @@
-// The selection and the visible span, and their address.
-//
-// #op=17 selects an operation, and &sheet=2 shows the second hundred of its messages. #msg=42 selects a message.
-// #event=99 selects an event with its operation or message. #page=3 shows a page of the operations.
-// &from=1.2&to=3.4 is the visible span in seconds.
+// What can be selected: op=17 is an operation, msg=42 a message, and event=99 an event with its operation or message.
 
-const first = data.from, last = Math.max(data.to * 1.01, data.from + 1000);
-let from = first, to = last, page = 0, sheet = 0;
-
-// `address` is null if nothing is selected. `places` are the selected messages and `related` the selected events.
+// `address` is empty if nothing is selected. `places` are the selected messages and `related` the selected events.
 // `event` is the one event that the list shows.
 /** @type {Selected} */
-const NOTHING = { address: null, operation: null, message: null, event: null, places: [], related: new Set() };
-let selected = NOTHING;
+const NOTHING = { address: "", operation: null, message: null, event: null, places: [], related: new Set() };
 
 // The operations and messages that explain the first error.
 const evidence = {
@@ -31,10 +23,10 @@ const addressOfMoment = ({ operation, message, node, at }) => {
   const own = eventsBetween(at, at, isCandidate), event = own.findLast(isOutput) ?? own.at(-1);
   // The time of a first difference can be that of an event of the other test.
   const nearest = event ?? lowerBound(events.times, at);
-  return nearest < events.count ? "event=" + nearest : null;
+  return nearest < events.count ? "event=" + nearest : "";
 };
 
-const momentAddress = data.opening ? addressOfMoment(data.opening.moment) : null;
+const momentAddress = data.opening ? addressOfMoment(data.opening.moment) : "";
 
 /** @param {Operation} operation */
 const selectionOfOperation = (operation) => {
@@ -57,68 +49,12 @@ const selectionOfEvent = (event) => {
   return { ...NOTHING, ...own, related: new Set([event]) };
 };
 
-/** @param {URLSearchParams} parts */
-const selectionOf = (parts) => {
-  /** @param {string} name */
-  const number = (name) => (/^\d+$/.test(parts.get(name)) ? +parts.get(name) : NaN);
-  if (number("event") < events.count) return selectionOfEvent(number("event"));
-  if (operations[number("op")]) return selectionOfOperation(operations[number("op")]);
-  const place = placeOfMessage(number("msg"));
+// The messages of an operation can take a search of the whole journal.
+const selectionAt = cached(8, (/** @type {string} */ address) => {
+  const parts = new URLSearchParams(address);
+  const [event, operation, id] = ["event", "op", "msg"].map((name) => wholeNumber(parts.get(name)));
+  if (event < events.count) return selectionOfEvent(event);
+  if (operations[operation]) return selectionOfOperation(operations[operation]);
+  const place = placeOfMessage(id);
   return place >= 0 ? selectionOfMessage(place) : NOTHING;
-};
-
-// Adds the events of the messages that the operations of the first error caused.
-/** @param {Selected} selection */
-const withWrongCalls = (selection) => {
-  const places = wrongCalls.flatMap((calls) => calls.messages).map(placeOfMessage).filter((place) => place >= 0);
-  return { ...selection, related: new Set([...selection.related, ...eventsOfMessages(places.sort((a, b) => a - b))]) };
-};
-
-/** @param {number} start @param {number} end */
-const view = (start, end) => {
-  const span = clamp(end - start, 20, last - first);
-  from = clamp(start, first, last - span);
-  to = from + span;
-};
-
-// Shows the selection and its first messages, with a margin.
-const viewSelection = () => {
-  const { operation, event, places } = selected;
-  const times = places.slice(0, 100).map(message).flatMap((one) => [one.at, ...one.received]);
-  if (operation) times.push(operation.invoked, operation.completed);
-  if (event !== null) times.push(events.times[event]);
-  if (!times.length) return;
-
-  const start = Math.min(...times), end = Math.max(...times);
-  const margin = Math.max((end - start) * 0.3, 50000);
-  view(start - margin, end + margin);
-};
-
-// Moves the span, if it does not contain a time.
-/** @param {number} at */
-const reveal = (at) => {
-  if (at < from || at > to) view(at - (to - from) / 2, at + (to - from) / 2);
-};
-
-// Returns the address of a selection with the visible span.
-/** @param {(string | 0 | null)[]} parts */
-const withSpan = (...parts) =>
-  "#" + [...parts, "from=" + (from / 1e6).toFixed(6), "to=" + (to / 1e6).toFixed(6)].filter(Boolean).join("&");
-
-const writeAddress = () => {
-  const address = withSpan(selected.address ?? (page && "page=" + (page + 1)), sheet && "sheet=" + (sheet + 1));
-  history.replaceState(null, "", address);
-};
-
-/** @param {string} address */
-const readAddress = (address) => {
-  const parts = new URLSearchParams(address.slice(1));
-  selected = selectionOf(parts);
-  if (selected.address && selected.address === momentAddress) selected = withWrongCalls(selected);
-  sheet = +parts.get("sheet") - 1 > 0 ? Math.floor(+parts.get("sheet")) - 1 : 0;
-  if (+parts.get("page") >= 1) page = Math.floor(+parts.get("page")) - 1;
-
-  const [start, end] = ["from", "to"].map((name) => parseFloat(parts.get(name)) * 1e6);
-  if (Number.isFinite(start + end)) view(start, end);
-  else viewSelection();
-};
+});

@@ -45,7 +45,8 @@ const stateField = (key, changes, start, event) => {
   const old = changes.values[changeAt(changes, start - 1)] ?? null, setBy = changes.events[index];
   const text = cut(value, VALUE_MAX), before = old === null ? "" : cut(old, VALUE_MAX) + " → ";
   const attributes = { href: "#event=" + setBy, title: "since " + seconds(events.times[setBy], 6) };
-  return [" ", element("a", attributes, element("span", { class: "note" }, key + "="), old === value ? text : element("mark", {}, before + text))];
+  const parts = old === value ? wrappable(text) : [element("mark", {}, ...wrappable(before + text))];
+  return [" ", element("a", attributes, element("span", { class: "note" }, key + "="), ...parts)];
 };
 
 const showStates = () => {
@@ -63,14 +64,13 @@ const showStates = () => {
     return element("div", { "data-node": name }, element("strong", {}, name), ...(fields.length ? fields : [none]));
   });
   const title = "State at " + seconds(events.times[event], 6) + ". Marked: changed " + (start < event ? "during the operation" : "by this event");
-  $("timeline-state").replaceChildren(element("p", { class: "note" }, title), ...rows);
+  $("timeline-state").replaceChildren(element("p", { class: "note" }, ...withWholeTimes(title)), ...rows);
 };
 
-// Offers the keys for the colours of the lanes. `role` is selected at first.
+// Offers the keys for the colours of the lanes.
 const offerStateKeys = () => {
   const keys = [...stateKeys].filter((key) => key !== NOTE_KEY).slice(0, COLOUR_KEYS_MAX);
   $("timeline-colour").append(...keys.map((key) => element("option", { value: key }, "colour by " + key)));
-  if (stateKeys.has("role")) field("timeline-colour").value = "role";
   $("timeline-colour").hidden = $("timeline-state").hidden = !stateKeys.size;
 };
 

@@ -13,6 +13,11 @@ const thousands = (count) => count.toLocaleString("en");
 const counted = (count, noun) => thousands(count) + " " + noun + (count === 1 ? "" : "s");
 /** @param {number} value @param {number} low @param {number} high */
 const clamp = (value, low, high) => Math.max(low, Math.min(value, high));
+// Returns NaN for a text that has more than digits.
+/** @param {string | null} text */
+const wholeNumber = (text) => (/^\d+$/.test(text) ? +text : NaN);
+/** @param {string} text */
+const literalPattern = (text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 
 // Returns the first place in a sorted list whose item is not below a value.
 /** @type {<T>(list: ArrayLike<T>, value: number, of?: (item: any) => number) => number} */
@@ -24,6 +29,19 @@ const lowerBound = (list, value, of = (item) => item) => {
     else high = middle;
   }
   return low;
+};
+
+// Returns a function that keeps up to `count` of its results.
+/** @type {<K, V>(count: number, compute: (key: K) => V) => (key: K) => V} */
+const cached = (count, compute) => {
+  const results = new Map();
+  return (key) => {
+    if (!results.has(key)) {
+      if (results.size >= count) results.clear();
+      results.set(key, compute(key));
+    }
+    return results.get(key);
+  };
 };
 
 // Creates an element. A child that is a string becomes text, never markup.
@@ -40,7 +58,10 @@ const element = (name, attributes = {}, ...children) => {
 /** @param {string} address @param {string} label */
 const link = (address, label) => element("a", { href: "#" + address }, label);
 
-/** @param {HTMLElement} button */
-const isPressed = (button) => button.getAttribute("aria-pressed") === "true";
-/** @param {HTMLElement} button */
-const toggle = (button) => button.setAttribute("aria-pressed", String(!isPressed(button)));
+// Returns a text whose line can break after each comma, so that it does not break inside a number.
+/** @param {string} text */
+const wrappable = (text) => text.split(/(?<=,)(?! )/).flatMap((part, index) => (index ? [element("wbr"), part] : [part]));
+// Returns a text whose line cannot break between a time and its unit.
+/** @param {string} text */
+const withWholeTimes = (text) =>
+  text.split(/(\d+\.\d+ s\b|\bline \d+)/).map((part, index) => (index % 2 ? element("span", { class: "quantity" }, part) : part));

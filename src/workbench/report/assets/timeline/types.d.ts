@@ -76,8 +76,38 @@ interface Lane {
   height?: number;
 }
 
+interface Span {
+  from: number;
+  to: number;
+}
+
+/** All that the reader can choose. An empty text chooses nothing. */
+interface View extends Span {
+  /** The address of the selected item, such as `op=17`. */
+  selection: string;
+  /** Which hundred of the selection's messages the details show, from 1. */
+  sheet: number;
+  /** The selection whose events are listed. It stays while the reader selects their rows. */
+  only: string;
+  /** The other filters of the events. */
+  find: string;
+  node: string;
+  kind: string;
+  /** The filters of the operations. */
+  show: string;
+  with: string;
+  /** The page of the operations, from 1. With 0, it is the page of the selection. */
+  page: number;
+  /** The key of the states that colours the lanes. */
+  colour: string;
+  /** Whether all lanes have their full height. */
+  tall: boolean;
+  /** The id of the part of the page to which a link has led. */
+  at: string;
+}
+
 interface Selected {
-  address: string | null;
+  address: string;
   operation: Operation | null;
   message: Message | null;
   event: number | null;

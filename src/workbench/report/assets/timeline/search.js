@@ -1,0 +1,22 @@
+// The search in the lists of events and operations.
+
+// Returns the pattern for a search, or null for an empty one. It ignores case, and a space after the name of a JSON field.
+// A number matches only a whole number: 3 is not in 13, 35 or 3.5.
+/** @param {string} search */
+const searchPattern = (search) => {
+  const text = search.trim();
+  if (!text) return null;
+  const start = /^\d/.test(text) ? "(?<!\\d\\.?)" : "", end = /\d$/.test(text) ? "(?!\\.?\\d)" : "";
+  return new RegExp(start + literalPattern(text).replace(/": ?/g, '": ?') + end, "i");
+};
+
+// Returns a text of at most about `length` characters, with the first match marked.
+// If the match is far from the start, the start is left out.
+/** @param {string} text @param {RegExp | null} pattern @param {number} length */
+const markedText = (text, pattern, length) => {
+  const match = pattern?.exec(text);
+  if (!match) return wrappable(cut(text, length));
+  const { index, 0: found } = match;
+  const before = index > 40 ? text.slice(0, 12) + "…" + text.slice(index - 16, index) : text.slice(0, index);
+  return [...wrappable(before), element("mark", {}, found), ...wrappable(cut(text.slice(index + found.length), length))];
+};
