@@ -9,12 +9,12 @@ const checkEvents = async () => {
   has([...document.querySelectorAll("pre.calls")].at(-1).textContent, "n0 generate => generate_ok id=9007199254740993");
   check(!document.querySelector("#timeline b"), "a text became markup");
 
-  // The selection also has the messages of the operation that got this id first.
+  // The selection does not have the messages of the operation that got this id first.
   $("events-related").click();
-  check(rows().map((row) => rowText(row).split(" ")[1]).join() === "receive,send,invoke,receive,stderr,send,wrong", rows().map(rowText));
+  check(rows().map((row) => rowText(row).split(" ")[1]).join() === "invoke,receive,stderr,send,wrong", rows().map(rowText));
   press("events-list", "ArrowUp");
   has(selectedRow(), '"id":9007199254740993');
-  check(rows().length === 7, "the filter changed with the row");
+  check(rows().length === 5, "the filter changed with the row");
   $("events-related").click();
 
   // A search finds stderr and bodies as they are shown.
@@ -45,6 +45,7 @@ const checkEvents = async () => {
   has(selectedRow(), "op 31 ");
 
   // A click on a mark of stderr selects its line.
+  await visit("op=31");
   const canvas = $("timeline-canvas"), box = canvas.getBoundingClientRect();
   canvas.setPointerCapture = () => {};
   for (const type of ["pointerdown", "pointerup"]) {

@@ -15,8 +15,15 @@ const set = (id, value) => {
   for (const type of ["input", "change"]) $(id).dispatchEvent(new Event(type));
 };
 const click = (element) => element.click();
-const press = (id, key) => $(id).dispatchEvent(new KeyboardEvent("keydown", { key }));
+const press = (id, key) => (id ? $(id) : document.body).dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true, cancelable: true }));
 const navigation = () => new Promise((resolve) => addEventListener("hashchange", resolve, { once: true }));
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+// Opens an address in this page.
+const visit = async (address) => {
+  location.hash = address;
+  await pause(50);
+};
+const addressed = (name) => new URLSearchParams(location.hash.slice(1)).get(name);
 
 // Checks that each text of the checker's pictures is inside its picture and apart from all other texts and arrows.
 const checkPictures = () => {
