@@ -11,6 +11,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cli::interrupt::check_signal;
+use crate::workbench::text::format::rounded;
 
 /// Time in which a test can terminate its nodes after its timeout. Then it is killed.
 const GRACE: Duration = Duration::from_secs(10);
@@ -49,7 +50,7 @@ impl Stop {
         self.tests.lock().expect(NO_PANIC).retain(|&test| Some(test) != id);
 
         if watchdog.join().expect("the watchdog does not panic") {
-            let seconds = timeout.as_secs_f64();
+            let seconds = rounded(timeout.as_secs_f64());
             return Err(io::Error::other(format!(
                 "the test did not end within {seconds} s (--test-timeout)"
             )));

@@ -12,7 +12,7 @@ use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::ProcessCommand;
-use crate::workbench::text::format::millis;
+use crate::workbench::text::format::rounded;
 
 /// Additional time for the response to `init` if the node lacks CPU time.
 const INIT_EXTENSION_MAX: Duration = Duration::from_secs(20);
@@ -275,5 +275,5 @@ impl<E> Cluster<E> {
 }
 
 fn no_response(request: &str, waited: Duration) -> String {
-    format!("it did not respond to `{request}` within {} seconds", millis(waited) / 1e3)
+    format!("it did not respond to `{request}` within {} seconds", rounded(waited.as_secs_f64()))
 }

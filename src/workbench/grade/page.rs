@@ -6,21 +6,19 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::Mismatch;
 use super::table::{Graded, Row, Table};
-use crate::workbench::report::html::{head, output_lines};
-use crate::workbench::text::format::{counted, printable};
+use crate::workbench::report::filter::{filtered, tags};
+use crate::workbench::report::html::{head, output_lines, row_heading};
+use crate::workbench::text::format::printable;
 use crate::workbench::text::url::url_path;
 use crate::workbench::verdict::gap::NOT_VERIFIED;
 
 const STYLE: &str = "
 main.grades { --verdict: var(--faint); max-width: 90rem; }
 .grades th, .grades td { padding: 0.3rem 0.5rem; }
-.grades tbody th { position: sticky; left: 0; max-width: 14rem; overflow: hidden; text-overflow: ellipsis;
-  background: var(--paper); }
 .grades thead th { white-space: normal; vertical-align: bottom; }
 .grades .pass a, .grades .pass { color: var(--valid); }
 .grades .fail a, .grades .fail { color: var(--invalid); font-weight: 600; }
 .grades .error a, .grades .error { color: var(--unknown); font-weight: 600; }
-.grades th a:not([href]) { color: inherit; }
 .grades h2, .grades p { overflow-wrap: anywhere; }
 .grades .line { display: block; white-space: pre-wrap; font-size: 0.85rem; }
 .grades section p { margin: 0.3rem 0; }
@@ -40,10 +38,10 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
                     h1 { "Grades" }
                     p { (printable(table.about.trim_end())) }
                     p.note {
-                        (counted(table.rows.len(), "submission")) ", each of at most " (table.points_max().to_string())
+                        "A submission has at most " (table.points_max().to_string())
                         " points. A result links to its report, and a name to its failures and gaps."
                     }
-                    div.wide { (grades(table, &rows, store)) }
+                    (filtered(&grades(table, &rows, store), rows.len(), "submission", "a name, or failed"))
                     @for &(number, row) in &rows {
                         @if has_remarks(row) { (remarks(number, row, store)) }
                     }
@@ -85,10 +83,13 @@ fn has_remarks(row: &Row<'_>) -> bool {
 }
 
 fn grade(number: usize, row: &Row<'_>, store: &Path) -> Markup {
-    let remarks = has_remarks(row).then(|| format!("#row-{number}"));
+    let details = has_remarks(row).then(|| format!("row-{number}"));
+    let remarks = details.as_ref().map(|id| format!("#{id}"));
+    let failures = || row.tasks.iter().filter(|graded| !graded.is_passed());
+    let seeds = failures().filter_map(|graded| graded.seeds.last().copied());
     html! {
-        tr {
-            th { a href=[&remarks] { (printable(&row.name)) } }
+        tr data-tags=(tags(failures().next().is_none(), None, seeds)) data-details=[details] {
+            (row_heading(&row.name, remarks.as_deref()))
             td { (row.points().to_string()) }
             @for graded in &row.tasks {
                 @let target = report_link(graded, store).or_else(|| graded.reason().and(remarks.clone()));

@@ -16,6 +16,7 @@ use crate::json::text::beginning;
 use crate::store::IN_MEMORY;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::start_error;
+use crate::workbench::text::format::rounded;
 
 /// Maximum bytes of the end of stderr that an error shows.
 const STDERR_MAX: usize = 4096;
@@ -155,7 +156,7 @@ impl<'a> Session<'a> {
                 return Ok(());
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("it read nothing for {} s", self.timeout.as_secs_f64()),
+            Err(_) => format!("it read nothing for {} s", rounded(self.timeout.as_secs_f64())),
         };
         Err(format!("cannot write {}: {error}", self.last_sent).into())
     }
@@ -210,7 +211,7 @@ impl<'a> Session<'a> {
             Ok(Ok(line)) => return Ok(line),
             Ok(Err(too_long)) => too_long,
             Err(RecvTimeoutError::Timeout) => {
-                format!("nothing for {} s; does it flush its stdout?", self.timeout.as_secs_f64())
+                format!("nothing for {} s; does it flush its stdout?", rounded(self.timeout.as_secs_f64()))
             }
             Err(RecvTimeoutError::Disconnected) => "the end of its stdout".to_owned(),
         };

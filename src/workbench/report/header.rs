@@ -49,6 +49,9 @@ pub(super) fn header(report: &Report<'_>, outcome: &Outcome, picture: Option<&Pi
     html! {
         header {
             h1 { (outcome.workload.name) " " span.verdict { (verdict_label(outcome).1) } }
+            @if let Some(name) = &outcome.submission {
+                p.submission { "Submission " strong { (printable(name)) } }
+            }
             (summary(report, outcome, picture))
             p.note {
                 "Tested: " (printable(report.program))

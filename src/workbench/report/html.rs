@@ -6,7 +6,9 @@
 
 use maud::{Markup, PreEscaped, html};
 
-use crate::workbench::text::format::{printable, printable_with_tabs};
+use super::runs::GRADES_PAGE;
+use crate::time::Duration;
+use crate::workbench::text::format::{brief, millis, printable, printable_with_tabs};
 use crate::workbench::workload::Picture;
 
 const STYLE: &str = include_str!("assets/page.css");
@@ -26,18 +28,28 @@ pub(crate) fn head(title: &str, style: &'static str) -> Markup {
             (META)
             title { (printable(title)) }
             style { (PreEscaped(STYLE)) (PreEscaped(style)) }
+            (script(include_str!("assets/quantities.js")))
         }
     }
 }
 
-/// The link from a report in a store to the list of tests.
-pub(crate) fn list_link(workload: &str) -> Markup {
-    const SCRIPT: &str = concat!("\n//<![CDATA[\n", include_str!("assets/list-link.js"), "//]]>\n");
+/// A script in a CDATA section, which keeps the page well-formed XML.
+pub(super) fn script(code: &'static str) -> Markup {
+    html! { script { (PreEscaped("\n//<![CDATA[\n")) (PreEscaped(code)) (PreEscaped("//]]>\n")) } }
+}
 
+/// The link from a report in a store to the list of tests, and from that of a submission to the grades.
+pub(crate) fn list_link(workload: &str, is_submission: bool) -> Markup {
     html! {
+        @if is_submission { (grades_link("../../../../")) }
         a #list-link href="../../index.html" data-workload=(workload) { "All tests" }
-        script { (PreEscaped(SCRIPT)) }
+        (script(include_str!("assets/list-link.js")))
     }
+}
+
+/// The link to the grades in a folder. Its address is empty or ends with a slash.
+pub(super) fn grades_link(folder: &str) -> Markup {
+    html! { a #grades-link href={ (folder) (GRADES_PAGE) } { "Grades" } }
 }
 
 /// The last line of a report, with the version of this program.
@@ -69,10 +81,28 @@ pub(crate) fn output_lines(lines: &[String]) -> Markup {
     }
 }
 
+/// Returns a latency for the cell of a table, which can scroll away from its heading: `0.512 ms`.
+pub(super) fn latency(span: Duration) -> String {
+    format!("{} ms", brief(millis(span)))
+}
+
 pub(super) fn headings(texts: &[&str]) -> Markup {
     html! {
         @for text in texts {
             th { (text) }
+        }
+    }
+}
+
+/// The first cell of a row, which stays in view while the table scrolls. A long text has several lines.
+pub(crate) fn row_heading(text: &str, link: Option<&str>) -> Markup {
+    /// Maximum characters of a heading that has one line on a phone.
+    const ONE_LINE_MAX: usize = 16;
+
+    let text = printable(text);
+    html! {
+        th class=[(text.chars().count() > ONE_LINE_MAX).then_some("long")] {
+            @if let Some(link) = link { a href=(link) { (text) } } @else { (text) }
         }
     }
 }
@@ -86,7 +116,7 @@ pub(super) fn rows_table(subject: &str, headings: &Markup, rows: &[Vec<String>])
                 tbody {
                     @for row in rows {
                         tr {
-                            th { (printable(&row[0])) }
+                            (row_heading(&row[0], None))
                             @for cell in &row[1..] {
                                 td class=[(cell == "0").then_some("none")] { (printable(cell)) }
                             }

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
-use super::html::{headings, rows_table};
+use super::html::{headings, latency, rows_table};
 use crate::json::text::excerpt;
 use crate::telemetry::peer_calls::{Failures, severity};
 use crate::time::Duration;
 use crate::workbench::events::metrics::{NodeMetrics, Times};
 use crate::workbench::history::Names;
-use crate::workbench::text::format::{brief, millis, thousands};
+use crate::workbench::text::format::thousands;
 
 /// Maximum rows by type, and by peer.
 const ROWS_MAX: usize = 100;
@@ -25,7 +25,7 @@ pub(super) fn section(nodes: &[NodeMetrics]) -> Markup {
     html! {
         @if !nodes.is_empty() {
             h2 { "Metrics of the nodes" }
-            p.note { "Each node has measured these since its last start. Times are in milliseconds." }
+            p.note { "Each node has measured these since its last start." }
             @if nodes.iter().any(|node| node.printed.is_some()) {
                 p.note { "A node with a time printed no final metrics. Its rows omit the rest of the test." }
             }
@@ -123,7 +123,7 @@ fn table(names: &[&str], rows: &[Vec<String>]) -> Markup {
 fn time_cells(times: &Times) -> Vec<String> {
     let time = |micros| match times.count {
         0 => NO_VALUE.to_owned(),
-        _ => brief(millis(Duration::from_micros(micros))),
+        _ => latency(Duration::from_micros(micros)),
     };
     vec![count(times.count), time(times.p50), time(times.p99), time(times.max)]
 }

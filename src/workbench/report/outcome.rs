@@ -71,6 +71,15 @@ pub(crate) struct Outcome {
     pub(crate) program: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) subject: Option<Subject>,
+    /// The programs of a benchmark that has ended without a failure.
+    #[serde(skip_serializing)]
+    programs: Vec<Measured>,
+    /// The programs of a comparison in which one has failed.
+    #[serde(skip_serializing)]
+    compared: Vec<String>,
+    /// The name of the submission, if the grade of a class has run the test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) submission: Option<String>,
     /// The shell command that repeats the test.
     pub(crate) command: Option<String>,
     /// The flags of `messenger test` that describe the whole test, without its program. The test of a search has none.
@@ -137,6 +146,12 @@ pub(crate) struct Outcome {
     /// The fields that only scripts and the limits of tasks read.
     #[serde(flatten, skip_deserializing)]
     figures: Map<String, Value>,
+}
+
+/// A program of a benchmark.
+#[derive(Debug, Deserialize)]
+struct Measured {
+    program: String,
 }
 
 /// The run of a test that other tests can have disturbed.
@@ -326,6 +341,17 @@ impl Outcome {
             json["explanations"] = [gap.line()].iter().chain(&self.explanations).cloned().collect();
         }
         json
+    }
+
+    /// Returns the name of the tested program, or those of all programs of a comparison.
+    pub(super) fn program_names(&self) -> Vec<&String> {
+        let names: Vec<_> =
+            self.programs.iter().map(|measured| &measured.program).chain(&self.compared).collect();
+        if names.is_empty() {
+            vec![self.subject.as_ref().map_or(&self.program, |subject| &subject.name)]
+        } else {
+            names
+        }
     }
 
     /// The verdict of the checks and of the rules of the task, without the gaps.

@@ -1,12 +1,15 @@
 //! Charts of a test over time: how long operations took, and how many there were.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
+use super::intervals;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;
-use crate::workbench::text::chart::{COLOURS, Chart, Scale, Series, float, micros};
+use crate::workbench::text::chart::{COLOURS, Chart, SERIES_MAX, Scale, Series, micros};
 use crate::workbench::text::format::millis;
+use crate::workbench::verdict::counts::counted_operations;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
 
@@ -16,26 +19,51 @@ const OPERATIONS_MIN: usize = 200;
 /// Latencies up to this count as zero. In virtual time with a latency of 0, an operation takes a few microseconds.
 const NEGLIGIBLE_LATENCY: Duration = Duration::from_micros(10);
 
-/// Number of intervals for which operations are counted.
-const SPANS: usize = 50;
-
 const FAILED_COLOUR: &str = "#dc2626";
 const INDETERMINATE_COLOUR: &str = "#d97706";
 
-/// The charts of a test, if it had enough operations.
+/// The colour of the successes of all kinds without a colour of their own.
+const OTHER_COLOUR: &str = COLOURS[SERIES_MAX];
+
+/// The charts of a test, if it had enough operations. They have the operations of the page's table.
 pub(super) fn draw(world: &World) -> Vec<Picture> {
-    let completed: Vec<&Invocation> =
-        world.history().iter().filter(|invocation| invocation.is_complete()).collect();
+    let operations = counted_operations(world.history(), world.workload(), world.settings());
+    let completed: Vec<&Invocation> = operations.filter(|invocation| invocation.is_complete()).collect();
     if completed.len() < OPERATIONS_MIN {
         return Vec::new();
     }
 
     let kinds: BTreeSet<&str> = completed.iter().map(|invocation| invocation.operation.f).collect();
-    let colours = kinds.into_iter().zip(COLOURS).collect();
-    let end = completed.iter().map(|invocation| invocation.interval.completed).max().unwrap_or_default();
-    let charts = Charts { world, completed, colours, end };
+    let free = COLOURS.into_iter().filter(|colour| ![FAILED_COLOUR, INDETERMINATE_COLOUR].contains(colour));
+    let colours = kinds.into_iter().zip(free.chain(iter::repeat(OTHER_COLOUR))).collect();
+    let bounds = rate_bounds(world, &completed);
+    let times = completed.iter().map(|invocation| invocation.interval.completed);
+    let end = times.chain(bounds.last().copied()).max().unwrap_or_default();
+    let charts = Charts { world, completed, colours, bounds, end };
 
     charts.latency().into_iter().chain([charts.rate()]).collect()
+}
+
+/// Returns the operations that count for a rate.
+fn before_final_phase<'a>(operations: &[&'a Invocation]) -> impl Iterator<Item = &'a Invocation> {
+    operations.iter().copied().filter(|invocation| !invocation.is_final)
+}
+
+/// Returns the bounds of the intervals in the chart of rates.
+fn rate_bounds(world: &World, completed: &[&Invocation]) -> Vec<Instant> {
+    let time = |invocation: &Invocation| invocation.interval.completed.as_micros();
+    let end = before_final_phase(completed).map(time).max().unwrap_or(0) + 1;
+
+    let is_success_of_node = |invocation: &&Invocation| invocation.answer().is_some() && !invocation.is_local;
+    let mut successes: Vec<_> = before_final_phase(completed).filter(is_success_of_node).map(time).collect();
+    successes.sort_unstable();
+
+    let faults =
+        world.faults().iter().map(|fault| fault.from.as_micros()..fault.to.map_or(end, Instant::as_micros));
+    intervals::bounds(end, &successes, &faults.collect::<Vec<_>>())
+        .into_iter()
+        .map(Instant::from_micros)
+        .collect()
 }
 
 struct Charts<'a> {
@@ -43,6 +71,8 @@ struct Charts<'a> {
     completed: Vec<&'a Invocation>,
     /// The colour of each kind of operation.
     colours: BTreeMap<&'a str, &'static str>,
+    /// The bounds of the intervals in the chart of rates.
+    bounds: Vec<Instant>,
     end: Instant,
 }
 
@@ -59,18 +89,9 @@ impl Charts<'_> {
         let scale = decades(positive_millis(shortest), positive_millis(longest));
         let mut chart = self.empty_chart("latency of operations", " ms", scale);
 
-        let mut dots = BTreeMap::<_, Vec<_>>::new();
-        for invocation in &self.completed {
-            let cell = chart.cell(invocation.interval.invoked, positive_millis(latency(invocation)));
-            dots.entry(self.colour(invocation)).or_default().push(cell);
-        }
-        for (colour, mut cells) in dots {
-            cells.sort_unstable();
-            cells.dedup();
-            for cell in cells {
-                chart.dot(cell, colour);
-            }
-        }
+        chart.dots(self.completed.iter().map(|invocation| {
+            (invocation.interval.invoked, positive_millis(latency(invocation)), self.colour(invocation))
+        }));
 
         Some(Picture {
             file: "latency.svg".to_owned(),
@@ -79,40 +100,44 @@ impl Charts<'_> {
         })
     }
 
-    /// Draws the completed operations per second, with a line for each colour.
+    /// Draws the completed operations per second, with a line for each colour. A line is level within each interval.
     fn rate(&self) -> Picture {
-        let end = self.end.as_micros().max(1);
-        let last_span = SPANS as u64 - 1;
-        let span_seconds = micros(self.end) / 1e6 / float(SPANS);
-
-        let mut counts_by_colour: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for invocation in &self.completed {
-            let span = invocation.interval.completed.as_micros() * last_span / end;
-            let counts = counts_by_colour.entry(self.colour(invocation)).or_insert_with(|| vec![0; SPANS]);
-            counts[usize::try_from(span).unwrap_or_default()] += 1;
+        let mut rates_by_colour: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
+        for invocation in before_final_phase(&self.completed) {
+            let index = self.bounds.partition_point(|&bound| bound <= invocation.interval.completed) - 1;
+            let rates = rates_by_colour.entry(self.colour(invocation));
+            rates.or_insert_with(|| vec![0.0; self.bounds.len() - 1])[index] += 1.0;
+        }
+        for rates in rates_by_colour.values_mut() {
+            for (rate, interval) in rates.iter_mut().zip(self.bounds.windows(2)) {
+                *rate /= (micros(interval[1]) - micros(interval[0])) / 1e6;
+            }
         }
 
-        let count_max = counts_by_colour.values().flatten().copied().max().unwrap_or(1);
-        let scale = Scale::up_to(float(count_max) / span_seconds);
+        let scale = Scale::up_to(rates_by_colour.values().flatten().copied().reduce(f64::max).unwrap_or(1.0));
         let mut chart = self.empty_chart("operations per second", "", scale);
-        for (colour, counts) in counts_by_colour {
-            let times = (0..).map(|span| Instant::from_micros(end * span / last_span));
-            let rates = counts.into_iter().map(|count| float(count) / span_seconds);
-            chart.line(times.zip(rates), colour);
+        for (colour, rates) in rates_by_colour {
+            let steps = self.bounds.windows(2).zip(rates);
+            chart.line(steps.flat_map(|(interval, rate)| [(interval[0], rate), (interval[1], rate)]), colour);
         }
 
         Picture {
             file: "rate.svg".to_owned(),
-            caption: "Operations by kind and result. Faults are shaded".to_owned(),
+            caption: "Operations by kind and result, at the time of their end, without final reads. Faults are shaded"
+                .to_owned(),
             svg: chart.finish(),
         }
     }
 
     /// Returns a chart with its legend and the faults.
     fn empty_chart(&self, title: &str, unit: &str, scale: Scale) -> Chart {
-        let kinds = self.colours.iter().map(|(kind, colour)| (*kind, *colour));
-        let series = kinds.chain([("failed", FAILED_COLOUR), ("indeterminate", INDETERMINATE_COLOUR)]);
-        let legend: Vec<_> = series.map(|(name, colour)| Series { name: name.to_owned(), colour }).collect();
+        let mut series: Vec<_> = self.colours.iter().map(|(kind, colour)| (*kind, *colour)).collect();
+        if let Some(first_other) = series.iter().position(|&(_, colour)| colour == OTHER_COLOUR) {
+            series.splice(first_other.., [("other kinds", OTHER_COLOUR)]);
+        }
+        series.extend([("failed", FAILED_COLOUR), ("indeterminate", INDETERMINATE_COLOUR)]);
+        let legend: Vec<_> =
+            series.into_iter().map(|(name, colour)| Series { name: name.to_owned(), colour }).collect();
 
         let mut chart = Chart::new(title, unit, scale, self.end, &legend);
         for window in self.world.faults() {
@@ -123,7 +148,7 @@ impl Charts<'_> {
 
     fn colour(&self, invocation: &Invocation) -> &'static str {
         match invocation.outcome.completion() {
-            Completion::Ok => self.colours.get(invocation.operation.f).copied().unwrap_or(COLOURS[0]),
+            Completion::Ok => self.colours[invocation.operation.f],
             Completion::Fail => FAILED_COLOUR,
             Completion::Info => INDETERMINATE_COLOUR,
         }

@@ -4,15 +4,15 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
 use super::header::{header, leads_with_picture, verdict_label};
-use super::html::{figure, head, headings, list_link, rows_table, version_note};
+use super::html::{figure, head, headings, latency, list_link, rows_table, version_note};
 use super::outcome::Outcome;
 use super::pictures::Pictures;
 use super::{metrics, timeline};
 use crate::time::Duration;
 use crate::workbench::checker::Quantiles;
-use crate::workbench::checker::stats::{Availability, Counts, Stats};
+use crate::workbench::checker::stats::{Availability, Counts};
 use crate::workbench::environment::journal::Traffic;
-use crate::workbench::text::format::{brief, millis, printable, thousands};
+use crate::workbench::text::format::{brief, counted, millis, printable, rounded, significant, thousands};
 use crate::workbench::verdict::effects;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
@@ -40,7 +40,7 @@ pub(super) fn page(
 
     let mut sections = vec![
         ("Timeline", timeline::section(report, &outcome.calls, others)),
-        ("Operations", operations(&report.results.stats)),
+        ("Operations", operations(report)),
         ("Findings", findings(report)),
         ("Over time", over_time(&pictures.over_time)),
         ("Faults", faults(report)),
@@ -66,7 +66,7 @@ pub(super) fn short_page(report: &Report<'_>, outcome: &Outcome, logs: &[String]
     let files = [("results.json", "these results as JSON"), ("plan.json", "the plan that repeats this test")];
     let sections = vec![
         ("Full report", full),
-        ("Operations", operations(&report.results.stats)),
+        ("Operations", operations(report)),
         ("Findings", findings(report)),
         ("Settings", settings(report)),
         ("Files", file_list(&files, logs)),
@@ -83,17 +83,18 @@ fn document(
 ) -> String {
     let workload = &outcome.workload.name;
     let (class, verdict) = verdict_label(outcome);
+    let submission = outcome.submission.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
     sections.retain(|(_, content)| !content.0.is_empty());
     let id = |name: &str| format!("section-{}", name.to_lowercase().replace(' ', "-"));
 
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            (head(&format!("{workload}: {verdict}"), style))
+            (head(&format!("{submission}{workload}: {verdict}"), style))
             body {
                 main class=(class) {
                     nav {
-                        @if place == Place::Store { (list_link(workload)) }
+                        @if place == Place::Store { (list_link(workload, outcome.submission.is_some())) }
                         @for (name, _) in &sections { a href={ "#" (id(name)) } { (name) } }
                     }
                     (header)
@@ -125,7 +126,8 @@ fn over_time(pictures: &[Picture]) -> Markup {
     }
 }
 
-fn operations(stats: &Stats) -> Markup {
+fn operations(report: &Report<'_>) -> Markup {
+    let stats = &report.results.stats;
     if stats.kinds.is_empty() {
         return html! { p { "There were no operations." } };
     }
@@ -142,23 +144,27 @@ fn operations(stats: &Stats) -> Markup {
         th.info { "info" }
         (headings(&["ok per second", "median", "p95", "p99", "max"]))
     };
+    let uncounted = report.world.history().len().saturating_sub(stats.all.total());
     html! {
         (table("Operations", &headings, &rows))
-        p.note { "Latencies of successful operations, in milliseconds." }
+        p.note {
+            "Latencies are those of successful operations. The workload's final reads count, except in rates."
+            @if uncounted > 0 {
+                " The history also has " (counted(uncounted, "uncounted operation")) ", such as a probe of a node after the test."
+            }
+        }
     }
 }
 
 fn operations_row(kind: &str, counts: &Counts) -> Vec<String> {
     let latencies = match counts.latencies {
-        Some(Quantiles { median, p95, p99, max, .. }) => {
-            [median, p95, p99, max].map(|latency| brief(millis(latency)))
-        }
+        Some(Quantiles { median, p95, p99, max, .. }) => [median, p95, p99, max].map(latency),
         None => ["–"; 4].map(str::to_owned),
     };
 
     let mut row = vec![kind.to_owned()];
     row.extend([counts.ok, counts.fail, counts.info].map(thousands));
-    row.push(brief(counts.rate));
+    row.push(significant(counts.rate));
     row.extend(latencies);
     row
 }
@@ -209,7 +215,7 @@ fn messages(report: &Report<'_>, diagram: Option<&Picture>) -> Markup {
 fn messages_row(name: &str, traffic: Traffic, operations: usize) -> Vec<String> {
     let sent = traffic.sent as f64;
     let per_operation = sent / operations.max(1) as f64;
-    vec![name.to_owned(), brief(sent), brief(traffic.received as f64), format!("{per_operation:.2}")]
+    vec![name.to_owned(), brief(sent), brief(traffic.received as f64), significant(per_operation)]
 }
 
 fn settings(report: &Report<'_>) -> Markup {
@@ -228,20 +234,20 @@ fn setting_facts(world: &World) -> Vec<(&'static str, String)> {
     let spread = settings.latency.spread.name();
     let latency = match settings.latency.mean {
         Duration::ZERO => "none".to_owned(),
-        mean => format!("{} ms, {spread}; clients are not delayed", brief(millis(mean))),
+        mean => format!("{} ms, {spread}; clients are not delayed", rounded(millis(mean))),
     };
     let mut facts = vec![
         ("nodes", thousands(settings.nodes)),
         ("concurrent clients", thousands(settings.workers)),
-        ("operations per second", settings.rate.map_or("unlimited".to_owned(), brief)),
-        ("time limit", format!("{} s", millis(settings.time_limit) / 1e3)),
+        ("operations per second", settings.rate.map_or("unlimited".to_owned(), rounded)),
+        ("time limit", format!("{} s", rounded(settings.time_limit.as_secs_f64()))),
         ("latency between nodes", latency),
         ("seed", settings.seed.to_string()),
     ];
 
     if !settings.faults.is_empty() {
         let faults: Vec<_> = settings.faults.iter().map(|fault| fault.name()).collect();
-        let interval = millis(settings.fault_interval) / 1e3;
+        let interval = rounded(settings.fault_interval.as_secs_f64());
         facts.push(("nemesis", format!("{} about every {interval} s", faults.join(", "))));
     }
     if !settings.planned_faults.is_empty() {

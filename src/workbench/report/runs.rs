@@ -5,16 +5,17 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
 
 use super::files::check_own_page;
+use super::filter::{filtered, tags};
 use super::header::verdict_label;
-use super::html::head;
+use super::html::{grades_link, head};
 use super::outcome::{Outcome, RESULTS, Status};
 use super::store::finished_reports;
 use super::temporary;
 use crate::json::text::beginning;
-use crate::workbench::text::format::{brief, counted, printable, thousands, with_path};
+use crate::workbench::text::format::{counted, printable, rounded, thousands, with_path};
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;
@@ -25,18 +26,11 @@ pub(crate) const GRADES_PAGE: &str = "grades.html";
 /// Maximum characters of a reason in the list.
 const REASON_MAX: usize = 240;
 
-/// Maximum characters of a program in the list.
-const PROGRAM_MAX: usize = 80;
+/// Maximum characters of a program in the list. Two commands often differ only at their ends.
+const PROGRAM_MAX: usize = 2_000;
 
 /// Maximum bytes of a `results.json`. A test with a larger file is listed without its results.
 const RESULTS_MAX: u64 = 4 << 20;
-
-const SEARCH_FIELD: PreEscaped<&str> =
-    PreEscaped(r#"<input id="find" type="search" placeholder="filter: kafka invalid" aria-label="filter"/>"#);
-
-/// The script in a CDATA section, which keeps the page well-formed XML.
-const SCRIPT: PreEscaped<&str> =
-    PreEscaped(concat!("\n//<![CDATA[\n", include_str!("assets/runs.js"), "//]]>\n"));
 
 /// Writes the list of tests in a store.
 ///
@@ -50,6 +44,7 @@ pub fn write_index(store: &Path) -> io::Result<()> {
     let known: BTreeSet<_> = tests.iter().collect();
     // The report of a reduced test is newer than its original, so it comes first.
     let mut originals = BTreeSet::new();
+    let mut submission = None;
     let rows = tests.iter().filter_map(|folder| {
         if originals.remove(folder) {
             return None;
@@ -59,13 +54,14 @@ pub fn write_index(store: &Path) -> io::Result<()> {
         let original = original.filter(|original| known.contains(original));
         let row = row(store, folder, &outcome, original.as_deref())?;
         originals.extend(original);
+        submission = submission.take().or(outcome.submission);
         Some(row)
     });
     let rows: Vec<Markup> = rows.take(RUNS_MAX).collect();
     let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
 
     // Replace the page atomically, so that a browser never loads an incomplete page.
-    let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file());
+    let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file(), submission.as_deref());
     temporary::replace(&index, &page.into_string()).map_err(with_path(&index))
 }
 
@@ -79,13 +75,26 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
     let reason = outcome.explanations.first().filter(|_| outcome.verdict != Status::Valid);
     let gap = outcome.gaps.iter().next().map(ToString::to_string);
     let reason = reason.or(outcome.task_failure.as_ref()).or(gap.as_ref()).map_or("", String::as_str);
-    let program = outcome.subject.as_ref().map_or(&outcome.program, |subject| &subject.name);
+    let tags = (!outcome.program.is_empty()).then(|| {
+        tags(
+            outcome.is_passed(),
+            outcome.task_failure.is_none().then(|| outcome.status().name()),
+            outcome.seed,
+        )
+    });
 
     Some(html! {
-        tr class=(class) {
+        tr class=(class) data-tags=[tags] {
             th { a href=(page) { (date_and_time(name)) } }
             td { (printable(&outcome.workload.name)) }
-            td.program { (printable(&beginning(program, PROGRAM_MAX))) }
+            td.program {
+                @for (index, program) in outcome.program_names().into_iter().enumerate() {
+                    div {
+                        @if index > 0 { span.note { "against " } }
+                        (printable(&beginning(program, PROGRAM_MAX)))
+                    }
+                }
+            }
             td {
                 span.verdict { (verdict) }
                 @if outcome.reduced { " " span.note { "reduced" } }
@@ -122,8 +131,7 @@ fn settings(outcome: &Outcome) -> String {
         (outcome.time_limit_ms / 1e3, "s"),
         (outcome.latency_ms, "ms latency"),
     ] {
-        let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
-        parts.extend((value > 0.0).then(|| format!("{number} {unit}")));
+        parts.extend((value > 0.0).then(|| format!("{} {unit}", rounded(value))));
     }
 
     parts.extend_from_slice(&outcome.nemesis);
@@ -134,19 +142,19 @@ fn settings(outcome: &Outcome) -> String {
     parts.join(", ")
 }
 
-fn page(rows: &[Markup], unlisted: usize, has_grades: bool) -> Markup {
+/// `submission` is the name of the submission whose store this is.
+fn page(rows: &[Markup], unlisted: usize, has_grades: bool, submission: Option<&str>) -> Markup {
+    let title = submission.map_or_else(|| "Tests".to_owned(), |name| format!("Tests of {name}"));
+    let grades = if has_grades { Some("") } else { submission.map(|_| "../../") };
     html! {
         (DOCTYPE)
         html lang="en" {
-            (head("Tests", ""))
+            (head(&title, ""))
             body {
                 main.runs {
-                    @if has_grades { nav { a href=(GRADES_PAGE) { "Grades" } } }
-                    h1 { "Tests" }
-                    p.note { (counted(rows.len(), "test")) ", the newest first." }
-                    (SEARCH_FIELD)
-                    (table(rows))
-                    script { (SCRIPT) }
+                    @if let Some(folder) = grades { nav { (grades_link(folder)) } }
+                    h1 { (printable(&title)) }
+                    (filtered(&table(rows), rows.len(), "test", "kafka failed seed 2"))
                     @if unlisted > 0 {
                         p.note { "Up to " (thousands(unlisted)) " older tests are not listed." }
                     }
@@ -159,25 +167,26 @@ fn page(rows: &[Markup], unlisted: usize, has_grades: bool) -> Markup {
 
 fn table(rows: &[Markup]) -> Markup {
     html! {
-        div.wide {
-            table {
-                thead {
-                    tr { th { "began" } th { "workload" } th { "program" } th { "verdict" } th { "reason and settings" } }
+        table {
+            thead {
+                tr {
+                    th { "began, the newest first" } th { "workload" } th { "program" } th { "verdict" }
+                    th { "reason and settings" }
                 }
-                tbody {
-                    @for row in rows {
-                        (row) "\n"
-                    }
+            }
+            tbody {
+                @for row in rows {
+                    (row) "\n"
                 }
             }
         }
     }
 }
 
-/// Returns `2026-11-22 14:25:36` for `20261122T142536.123`. Both times are in UTC.
+/// Returns `2026-11-22 14:25:36 UTC` for `20261122T142536.123`.
 fn date_and_time(folder_name: &str) -> String {
     let digits: String = folder_name.chars().filter(char::is_ascii_digit).collect();
     let date = [0..4, 4..6, 6..8].map(|range| digits.get(range).unwrap_or("??"));
     let time = [8..10, 10..12, 12..14].map(|range| digits.get(range).unwrap_or("??"));
-    format!("{} {}", date.join("-"), time.join(":"))
+    format!("{} {} UTC", date.join("-"), time.join(":"))
 }

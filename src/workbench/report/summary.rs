@@ -12,7 +12,7 @@ use crate::workbench::cluster::FailureKind;
 use crate::workbench::events::calls::Calls;
 use crate::workbench::events::states::States;
 use crate::workbench::history::Invocation;
-use crate::workbench::text::format::{brief, thousands};
+use crate::workbench::text::format::{significant, thousands, with_decimals};
 use crate::workbench::text::log_line::{has_error_level, without_date};
 use crate::workbench::verdict::calls::body::field;
 use crate::workbench::verdict::effects;
@@ -128,8 +128,10 @@ fn add_figures(report: &Report<'_>, is_valid: bool, lines: &mut Lines) {
     }
     lines.add(total_if(true), results.finding.summary());
     let messages = format!(
-        "messages: {} with clients, {} between nodes and services ({:.2} per operation)",
-        results.clients.sent, results.servers.sent, results.messages_per_operation
+        "messages: {} with clients, {} between nodes and services ({} per operation)",
+        results.clients.sent,
+        results.servers.sent,
+        with_decimals(results.messages_per_operation, 2)
     );
     lines.add(total_if(results.servers.sent > 0), [messages]);
 
@@ -146,7 +148,7 @@ fn add_figures(report: &Report<'_>, is_valid: bool, lines: &mut Lines) {
 
 fn describe_rate(per_second: f64) -> String {
     if per_second < 1.5 {
-        format!("{} operations a second", brief(per_second))
+        format!("{} operations a second", significant(per_second))
     } else {
         format!("{per_second:.0} operations a second")
     }

@@ -1,6 +1,12 @@
 //! Charts over the time of a test. Lengths are in pixels.
+//!
+//! A narrow page shrinks a chart and enlarges its font to at most 24 pixels. The margins have room for that font.
 
-use super::format::brief;
+use std::collections::{BTreeMap, BTreeSet};
+use std::f64::consts::TAU;
+use std::fmt::Display;
+
+use super::format::rounded;
 use super::svg::{Anchor, Element, FAINT, INK, LINE, Svg};
 use crate::json::text::beginning;
 use crate::time::Instant;
@@ -14,19 +20,30 @@ pub(crate) const COLOURS: [&str; SERIES_MAX + 1] = [
     "#a8a29e",
 ];
 
-const WIDTH: usize = 720;
-const HEIGHT: usize = 180;
-const LEFT: usize = 64;
-const TOP: usize = 34;
+/// Class of the labels of a chart's axes. A page fits a picture with this class to its width.
+pub(crate) const AXES: &str = "axes";
+
+/// Width of the picture of a chart. `page.css` has it too.
+pub(crate) const PICTURE_WIDTH: usize = 820;
+
+/// Width of the area with the data.
+pub(crate) const WIDTH: usize = 640;
+const HEIGHT: usize = 240;
+const LEFT: usize = 132;
+const TOP: usize = 44;
 const RIGHT: usize = LEFT + WIDTH;
 const BOTTOM: usize = TOP + HEIGHT;
 
-const LEGEND_COLUMNS: usize = 5;
-const LEGEND_COLUMN_WIDTH: usize = 140;
-const LEGEND_ROW_HEIGHT: usize = 18;
+const DOT_RADIUS: u32 = 3;
+
+const LEGEND_LEFT: usize = 16;
+const LEGEND_TOP: usize = BOTTOM + 40;
+const LEGEND_COLUMNS: usize = 3;
+const LEGEND_COLUMN_WIDTH: usize = 268;
+const LEGEND_ROW_HEIGHT: usize = 28;
 
 /// Maximum characters of a name in the legend.
-const NAME_MAX: usize = 19;
+const NAME_MAX: usize = 17;
 
 /// A chart whose horizontal axis is the time of a test.
 pub(crate) struct Chart {
@@ -44,7 +61,7 @@ pub(crate) struct Series {
 
 /// The centre of a dot.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Cell {
+struct Cell {
     x: u32,
     y: u32,
 }
@@ -53,25 +70,33 @@ impl Chart {
     /// Creates a chart with axes and a legend, but without data.
     pub(crate) fn new(title: &str, unit: &str, scale: Scale, end: Instant, legend: &[Series]) -> Self {
         let legend_height = LEGEND_ROW_HEIGHT * legend.len().div_ceil(LEGEND_COLUMNS);
-        let svg = Svg::new(RIGHT + 24, BOTTOM + 30 + legend_height);
+        let svg = Svg::new(PICTURE_WIDTH, LEGEND_TOP + legend_height + 4);
         let mut chart = Self { svg, end: micros(end).max(1.0), scale };
 
-        chart.svg.text(LEFT, 18, INK, Anchor::Start, title);
-        chart.draw_value_axis(unit);
-        chart.draw_time_axis();
+        label(&mut chart.svg, LEFT, 20, INK, Anchor::Start, title);
+        chart.draw_axes(unit);
         chart.draw_legend(legend);
         chart
     }
 
-    /// Returns the pixel of a value, rounded to a multiple of three, because closer dots look like one dot.
-    pub(crate) fn cell(&self, at: Instant, value: f64) -> Cell {
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is within the chart")]
-        let snap = |pixel: f64| 3 * (pixel / 3.0) as u32;
-        Cell { x: snap(self.x(at)), y: snap(self.y(value)) }
-    }
+    /// Draws values as dots that do not overlap. A dot for values of several colours has a sector of each colour.
+    pub(crate) fn dots(&mut self, values: impl Iterator<Item = (Instant, f64, &'static str)>) {
+        let mut cells: BTreeMap<Cell, BTreeSet<&str>> = BTreeMap::new();
+        for (at, value, colour) in values {
+            cells.entry(self.cell(at, value)).or_default().insert(colour);
+        }
 
-    pub(crate) fn dot(&mut self, Cell { x, y }: Cell, colour: &str) {
-        self.svg.element("circle").with("cx", x).with("cy", y).with("r", 2).with("fill", colour).empty();
+        for (Cell { x, y }, colours) in cells {
+            let count = colours.len();
+            for (index, colour) in colours.into_iter().enumerate() {
+                let shape = if count == 1 {
+                    self.svg.element("circle").with("cx", x).with("cy", y).with("r", DOT_RADIUS)
+                } else {
+                    self.svg.element("path").with("d", format_args!("M{x} {y}{}", sector(index, count)))
+                };
+                shape.with("fill", colour).empty();
+            }
+        }
     }
 
     pub(crate) fn line(&mut self, points: impl Iterator<Item = (Instant, f64)>, colour: &str) {
@@ -105,31 +130,44 @@ impl Chart {
         self.svg.finish()
     }
 
-    fn draw_value_axis(&mut self, unit: &str) {
-        for value in self.scale.ticks() {
-            let y = self.y(value);
-            let label = brief(value) + unit;
-            let path = format!("M{LEFT} {y:.1}H{RIGHT}");
-            self.svg.element("path").with("d", path).with("stroke", LINE).empty();
-            self.svg.text(LEFT - 8, format_args!("{:.1}", y + 4.0), FAINT, Anchor::End, &label);
-        }
-    }
+    fn draw_axes(&mut self, unit: &str) {
+        let ticks: Vec<_> = self.scale.ticks().into_iter().map(|value| (value, self.y(value))).collect();
+        self.svg.element("g").class(AXES).children(|svg| {
+            for (value, y) in ticks {
+                svg.element("path")
+                    .with("d", format_args!("M{LEFT} {y:.1}H{RIGHT}"))
+                    .with("stroke", LINE)
+                    .empty();
+                label(svg, LEFT - 8, format_args!("{y:.1}"), FAINT, Anchor::End, &(rounded(value) + unit));
+            }
 
-    fn draw_time_axis(&mut self) {
-        for quarter in 0..=4 {
-            let seconds = self.end / 1e6 * float(quarter) / 4.0;
-            let x = LEFT + WIDTH * quarter / 4;
-            self.svg.text(x, BOTTOM + 16, FAINT, Anchor::Middle, &format!("{seconds:.1} s"));
-        }
+            // Round times have exact labels.
+            let step = round_up(self.end / 1e6 / 5.0, &[1.0, 2.0, 5.0]);
+            let times = (0..).map(|index| step * float(index));
+            for seconds in times.take_while(|seconds| seconds * 1e6 <= self.end + 0.5) {
+                let x = format!("{:.1}", float(LEFT) + float(WIDTH) * seconds * 1e6 / self.end);
+                svg.element("path").with("d", format_args!("M{x} {BOTTOM}v5")).with("stroke", FAINT).empty();
+                label(svg, x, BOTTOM + 22, FAINT, Anchor::Middle, &format!("{} s", rounded(seconds)));
+            }
+        });
     }
 
     fn draw_legend(&mut self, legend: &[Series]) {
         for (index, Series { name, colour }) in legend.iter().enumerate() {
-            let x = LEFT + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS);
-            let y = BOTTOM + 24 + LEGEND_ROW_HEIGHT * (index / LEGEND_COLUMNS);
-            self.svg.rectangle(x, y, 10, 10, colour);
-            self.svg.text(x + 15, y + 9, INK, Anchor::Start, &beginning(name, NAME_MAX));
+            let x = LEGEND_LEFT + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS);
+            let y = LEGEND_TOP + LEGEND_ROW_HEIGHT * (index / LEGEND_COLUMNS) + LEGEND_ROW_HEIGHT / 2;
+            self.svg.rectangle(x, y - 7, 14, 14, colour);
+            label(&mut self.svg, x + 20, y, INK, Anchor::Start, &beginning(name, NAME_MAX));
         }
+    }
+
+    /// Returns the nearest place of a dot.
+    fn cell(&self, at: Instant, value: f64) -> Cell {
+        const PITCH: u32 = 2 * DOT_RADIUS;
+
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is within the chart")]
+        let snap = |pixel: f64| PITCH * (pixel / f64::from(PITCH)).round() as u32;
+        Cell { x: snap(self.x(at)), y: snap(self.y(value)) }
     }
 
     /// Starts an element that has the attribute `points`.
@@ -151,6 +189,28 @@ impl Chart {
     fn y(&self, value: f64) -> f64 {
         float(TOP) + float(HEIGHT) * (1.0 - self.scale.height(value).clamp(0.0, 1.0))
     }
+}
+
+/// Draws a text whose middle is at `y`, for any size of its font.
+pub(crate) fn label(
+    svg: &mut Svg,
+    x: impl Display,
+    y: impl Display,
+    colour: &str,
+    anchor: Anchor,
+    text: &str,
+) {
+    let element = svg.element("text").at(x, y).with("dy", "0.35em");
+    element.with("fill", colour).with("text-anchor", anchor.name()).text(text);
+}
+
+/// Returns the outline of one of `count` equal sectors of a dot, as a path from its centre. `count` is at least 2.
+fn sector(index: usize, count: usize) -> String {
+    let [(x, y), (next_x, next_y)] = [index, index + 1].map(|index| {
+        let (sine, cosine) = (TAU * float(index) / float(count)).sin_cos();
+        (f64::from(DOT_RADIUS) * cosine, f64::from(DOT_RADIUS) * sine)
+    });
+    format!("l{x:.1} {y:.1}a{DOT_RADIUS} {DOT_RADIUS} 0 0 1 {:.1} {:.1}z", next_x - x, next_y - y)
 }
 
 /// Appends a length with one decimal. A shape has thousands of them, and `{:.1}` is slow.
@@ -178,9 +238,7 @@ pub(crate) enum Scale {
 impl Scale {
     /// A scale from 0 to a round number that is at least `value`.
     pub(crate) fn up_to(value: f64) -> Self {
-        let power = 10_f64.powf(value.max(1e-6).log10().floor());
-        let round = [1.0, 2.0, 4.0, 8.0, 10.0].map(|digit| digit * power);
-        Self::Linear(round.into_iter().find(|round| *round >= value).unwrap_or(value))
+        Self::Linear(round_up(value, &[1.0, 2.0, 4.0, 8.0]))
     }
 
     /// The height of a value, from 0 to 1.
@@ -197,6 +255,12 @@ impl Scale {
             Self::Decades(low, high) => (low..=high).map(|power| 10_f64.powi(power)).collect(),
         }
     }
+}
+
+/// Returns the smallest number from `value` on that is one of these digits times a power of ten.
+fn round_up(value: f64, digits: &[f64]) -> f64 {
+    let power = 10_f64.powf(value.max(1e-6).log10().floor());
+    digits.iter().map(|digit| digit * power).find(|round| *round >= value).unwrap_or(10.0 * power)
 }
 
 #[allow(clippy::cast_precision_loss, reason = "counts and lengths of a picture are small")]

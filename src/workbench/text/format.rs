@@ -50,7 +50,6 @@ pub(crate) fn brief(value: f64) -> String {
 }
 
 /// Like [`brief`], but also a number below 0.1 has three significant digits: `0.00512`.
-#[cfg(all(unix, feature = "bench"))]
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -62,6 +61,21 @@ pub(crate) fn significant(value: f64) -> String {
     }
     let decimals = (2.0 - value.log10().floor()) as usize;
     format!("{value:.decimals$}")
+}
+
+/// Like [`significant`], without zeros at the end of a fraction: `0.0839`, `2.5`, `60`.
+pub(crate) fn rounded(value: f64) -> String {
+    let text = significant(value);
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+}
+
+/// Formats a number with this many decimals. A positive number that needs more is [`rounded`], so it is never zero.
+pub(crate) fn with_decimals(value: f64, decimals: u8) -> String {
+    if (f64::MIN_POSITIVE..0.1_f64.powi(decimals.into())).contains(&value) {
+        rounded(value)
+    } else {
+        format!("{value:.0$}", decimals.into())
+    }
 }
 
 /// Displays a time as seconds since the start of the test: `1.203 s`.
@@ -151,4 +165,19 @@ fn needs_escape(c: char) -> bool {
 /// Formats two times as `1.100 s to 1.203 s`, or as one time if they are equal.
 pub(crate) fn span(from: &str, to: &str) -> String {
     if from == to { from.to_owned() } else { format!("{from} to {to}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_has_three_significant_digits() {
+        let values = [0.0, 0.000_412_3, 83.909 / 1e3, 2.5, 60.0, 100.0, 12_000.4];
+        assert_eq!(values.map(rounded), ["0", "0.000412", "0.0839", "2.5", "60", "100", "12,000"]);
+        assert_eq!(
+            [0.0, 0.004, 0.25, 7.0].map(|value| with_decimals(value, 2)),
+            ["0.00", "0.004", "0.25", "7.00"]
+        );
+    }
 }

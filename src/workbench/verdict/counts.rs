@@ -9,6 +9,26 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Outcome, never_sent};
 use crate::workbench::workload::{FINAL_ATTEMPTS, Workload, properties, reads_after_probes};
 
+/// Returns the operations that the counts of a test include: those of the workload, with its final reads.
+///
+/// Probes, and the reads that a search adds after them, only examine the nodes.
+pub(crate) fn counted_operations<'a>(
+    history: &'a [Invocation],
+    workload: &'a dyn Workload,
+    settings: &'a Settings,
+) -> impl Iterator<Item = &'a Invocation> + Clone {
+    let never_sent = never_sent(history);
+    // Unsent operations count only if no request of their kind was sent: that kind then lacks a success.
+    let is_uncounted = move |invocation: &Invocation| {
+        invocation.is_probe
+            || !(invocation.was_sent() || never_sent.contains_key(invocation.operation.f))
+            || (invocation.is_final && reads_after_probes(workload, settings))
+    };
+    history
+        .iter()
+        .filter(move |invocation| !is_uncounted(invocation) && workload.counts(invocation.operation.f))
+}
+
 /// Counts the operations that affect the verdict, and checks that enough of them succeeded.
 pub(super) fn count_operations(
     history: &[Invocation],
@@ -16,16 +36,7 @@ pub(super) fn count_operations(
     settings: &Settings,
     faults: Faults<'_>,
 ) -> stats::Stats {
-    let never_sent = never_sent(history);
-    // Unsent operations count only if no request of their kind was sent: that kind then lacks a success.
-    let is_uncounted = |invocation: &Invocation| {
-        invocation.is_probe
-            || !(invocation.was_sent() || never_sent.contains_key(invocation.operation.f))
-            || (invocation.is_final && reads_after_probes(workload, settings))
-    };
-    let invocations = history
-        .iter()
-        .filter(|invocation| !is_uncounted(invocation) && workload.counts(invocation.operation.f));
+    let invocations = counted_operations(history, workload, settings);
     let mut operations: Vec<_> = invocations
         .clone()
         .map(|invocation| stats::CountedOperation {
@@ -40,6 +51,7 @@ pub(super) fn count_operations(
     if properties(workload).may_refuse_a_kind {
         // A correct node can refuse each request of one kind. So a kind without a success makes the verdict
         // unknown only if no operation at all succeeded, or if no request of the kind was sent.
+        let never_sent = never_sent(history);
         stats.without_success.retain(|kind, verdict| {
             *verdict = Verdict::Unknown;
             stats.all.ok == 0 || never_sent.contains_key(&**kind)

@@ -125,7 +125,7 @@ impl Finding for StringResults {
             Detail::new("keys", "keys", self.keys),
             Detail::new("anomalies", "not linearizable", self.wrong.total),
             Detail::new("undecided", "unknown", self.undecided.total),
-            Detail::new("gets", "successful gets", self.gets),
+            Detail::new("gets", "", self.gets),
         ]
     }
 }

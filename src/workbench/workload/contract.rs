@@ -393,6 +393,8 @@ pub struct Detail {
     /// The result's name in `results.json`.
     pub key: &'static str,
     /// The result's name on the page. Empty if the page leaves out the result.
+    ///
+    /// The page has a table that counts the operations. A checker also gets the probes, so its count can be higher.
     pub label: &'static str,
     /// The value.
     pub value: Json,

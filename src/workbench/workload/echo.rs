@@ -127,7 +127,7 @@ impl Finding for echo::EchoResults {
 
     fn details(&self) -> Vec<Detail> {
         vec![
-            Detail::new("answered", "responses", self.answered),
+            Detail::new("answered", "", self.answered),
             Detail::new("mismatches", "with another value", self.mismatches.total),
             Detail::new("refused", "with a definite error", self.refused.total),
         ]

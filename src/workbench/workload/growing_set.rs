@@ -13,7 +13,7 @@ use crate::workbench::checker::{Place, Quantiles, Verdict, set_full, set_ties};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, WrongResponses};
-use crate::workbench::text::format::{counted, millis};
+use crate::workbench::text::format::{counted, millis, with_decimals};
 
 /// Range of the first element, which is random.
 ///
@@ -180,7 +180,8 @@ impl Finding for set_full::SetFullResults {
         let Some(Quantiles { median, p99, max, .. }) = self.stable_latencies else { return Vec::new() };
 
         // Rounded seconds cannot be compared with the limits of the exercises.
-        let [median, p99, max] = [median, p99, max].map(|span| format!("{:.1} ms", millis(span)));
+        let [median, p99, max] =
+            [median, p99, max].map(|span| format!("{} ms", with_decimals(millis(span), 1)));
         let lost = match self.lost.total {
             0 => String::new(),
             count => format!(", without {}", counted(count, "lost value")),

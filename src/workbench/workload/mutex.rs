@@ -102,7 +102,7 @@ impl Finding for MutexResults {
             Detail::new("keys", "locks", self.registers.keys),
             Detail::new("anomalies", "not linearizable", self.registers.anomalies.total),
             Detail::new("undecided", "unknown", self.registers.undecided.total),
-            Detail::new("explained", "successful operations", self.registers.explained),
+            Detail::new("explained", "", self.registers.explained),
         ]
     }
 }

@@ -64,9 +64,6 @@ impl Finding for ObjectResults {
     }
 
     fn details(&self) -> Vec<Detail> {
-        vec![
-            Detail::new("checked", "checked operations", self.checked),
-            Detail::new("wrong", "wrong", self.wrong.total),
-        ]
+        vec![Detail::new("checked", "", self.checked), Detail::new("wrong", "wrong", self.wrong.total)]
     }
 }

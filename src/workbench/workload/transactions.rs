@@ -394,7 +394,7 @@ impl Finding for IsolationResults {
             Detail::new("anomaly-types", "anomalies", self.anomalies()),
             Detail::new("anomalies", "", anomalies),
             Detail::new("undecided", "", undecided),
-            Detail::new("transactions", "transactions", transactions),
+            Detail::new("transactions", "", transactions),
             Detail::new("dependencies", "dependencies", self.dependencies),
         ]
     }

@@ -108,8 +108,8 @@ impl Finding for unique_ids::UniqueIdsResults {
 
     fn details(&self) -> Vec<Detail> {
         vec![
-            Detail::new("attempted", "requested", self.attempted),
-            Detail::new("acknowledged", "acknowledged", self.acknowledged),
+            Detail::new("attempted", "", self.attempted),
+            Detail::new("acknowledged", "", self.acknowledged),
             Detail::new("duplicated", "duplicates", self.duplicated.total),
             Detail::new("range", "smallest and largest", json!(self.range)),
         ]

@@ -4,6 +4,7 @@
 
 use super::state::{EarlyEnd, Stop, World};
 use crate::time::Duration;
+use crate::workbench::text::format::rounded;
 
 /// The times of the checks, from the first operation on. The last one follows the first timeouts of clients.
 /// Each check runs at the first message, request or timeout after its time.
@@ -49,7 +50,8 @@ impl World {
         let Some(EarlyEnd::Reached(whole)) = self.early_end else { return None };
         let [part, whole] = [self.settings().time_limit, whole].map(Duration::as_secs_f64);
         Some(format!(
-            "the operations ended after {part:.3} s of {whole} s, because the test had already failed"
+            "the operations ended after {part:.3} s of {} s, because the test had already failed",
+            rounded(whole)
         ))
     }
 

@@ -367,6 +367,9 @@ impl<'a> Runner<'a> {
         let mut outcome = Outcome::of(&report);
         outcome.short_command = short_command;
         outcome.subject = Some(job.program.record());
+        // Only the grade of a class passes a confinement. It names each store after its submission.
+        let submission = self.args.confinement.as_ref().and_then(|_| self.store.path.file_name());
+        outcome.submission = submission.map(|name| name.to_string_lossy().into_owned());
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
         outcome.is_repetition =

@@ -1,4 +1,4 @@
-//! The chart of latency over load. Lengths are in pixels.
+//! The chart of latency over load. Lengths are in pixels, and the margins are those of a chart over time.
 
 #![expect(
     clippy::cast_possible_truncation,
@@ -6,26 +6,20 @@
     reason = "pixels and exponents are small"
 )]
 
-use crate::json::text::beginning;
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
 use crate::workbench::bench::table::time;
-use crate::workbench::text::chart::{COLOURS, Scale, float};
-use crate::workbench::text::format::brief;
-use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE};
+use crate::workbench::text::chart::{AXES, COLOURS, PICTURE_WIDTH, Scale, float, label};
+use crate::workbench::text::format::rounded;
+use crate::workbench::text::svg::{Anchor, FAINT, LINE, Svg, WHITE};
 
 pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver was the limit, so the node may be faster. Both axes are logarithmic.";
 
-const LEFT: usize = 72;
-const RIGHT: usize = 760;
+const LEFT: usize = 132;
+const RIGHT: usize = 772;
 const TOP: usize = 20;
-const BOTTOM: usize = 280;
-const MARGIN: usize = 48;
-const LEGEND_ROW: usize = 18;
+const BOTTOM: usize = 340;
 
-/// Maximum characters of a program in the legend.
-const NAME_MAX: usize = 100;
-
-/// Returns the chart as an `svg` element.
+/// Returns the chart as an `svg` element. The programs have the [`COLOURS`] in their order.
 pub(super) fn draw(programs: &[ProgramFigures]) -> String {
     let loads: Vec<_> = programs.iter().flat_map(plotted).collect();
     let axes = Axes {
@@ -33,23 +27,24 @@ pub(super) fn draw(programs: &[ProgramFigures]) -> String {
         latency: decades(loads.iter().flat_map(|figures| [figures.latency_us.p50, figures.latency_us.p99])),
     };
 
-    let mut svg = Svg::new(RIGHT + MARGIN, legend_y(programs.len()));
-    axes.draw_grid(&mut svg);
+    let mut svg = Svg::new(PICTURE_WIDTH, BOTTOM + 68);
+    svg.element("g").class(AXES).children(|svg| axes.draw_grid(svg));
 
-    for (index, (program, colour)) in programs.iter().zip(COLOURS).enumerate() {
+    for (program, colour) in programs.iter().zip(COLOURS) {
         let loads = plotted(program);
         axes.draw_curve(&mut svg, &loads, Curve::Median, colour);
         axes.draw_curve(&mut svg, &loads, Curve::Tail, colour);
-
-        let y = legend_y(index);
-        svg.rectangle(LEFT, y, 10, 10, colour);
-        svg.text(LEFT + 15, y + 9, INK, Anchor::Start, &beginning(&program.program, NAME_MAX));
     }
     svg.finish()
 }
 
-const fn legend_y(row: usize) -> usize {
-    BOTTOM + MARGIN + LEGEND_ROW * row
+/// Formats a rate for the axis: `100`, `10k`, `1M`.
+fn short_rate(rate: f64) -> String {
+    match rate {
+        1e6.. => rounded(rate / 1e6) + "M",
+        1e3.. => rounded(rate / 1e3) + "k",
+        _ => rounded(rate),
+    }
 }
 
 /// Returns the open loops by rate, or all loads if there is no open loop.
@@ -115,14 +110,14 @@ impl Axes {
         for micros in self.latency.ticks() {
             let y = self.y(micros);
             svg.element("path").with("d", format_args!("M{LEFT} {y}H{RIGHT}")).with("stroke", LINE).empty();
-            svg.text(LEFT - 8, y + 4, FAINT, Anchor::End, &time(micros));
+            label(svg, LEFT - 8, y, FAINT, Anchor::End, &time(micros));
         }
         for rate in self.rate.ticks() {
             let x = self.x(rate);
             svg.element("path").with("d", format_args!("M{x} {TOP}V{BOTTOM}")).with("stroke", LINE).empty();
-            svg.text(x, BOTTOM + 16, FAINT, Anchor::Middle, &brief(rate));
+            label(svg, x, BOTTOM + 22, FAINT, Anchor::Middle, &short_rate(rate));
         }
-        svg.text(LEFT.midpoint(RIGHT), BOTTOM + 34, FAINT, Anchor::Middle, "requests per second");
+        label(svg, LEFT.midpoint(RIGHT), BOTTOM + 50, FAINT, Anchor::Middle, "requests per second");
     }
 
     fn draw_curve(&self, svg: &mut Svg, loads: &[&LoadFigures], curve: Curve, colour: &str) {

@@ -25,6 +25,8 @@ use crate::workbench::text::format::thousands;
 
 pub(crate) struct Report<'a> {
     settings: &'a Settings,
+    /// The names of all programs, also of those without figures.
+    names: Vec<String>,
     max_slowdown: Option<MaxSlowdown>,
     outcome: Result<Vec<ProgramFigures>, Failure>,
     comparisons: Vec<Comparison>,
@@ -52,7 +54,8 @@ impl<'a> Report<'a> {
             flamegraph::draw_differences(programs, folder)?;
         }
         let comparisons = outcome.as_deref().map(compare).unwrap_or_default();
-        Ok(Self { settings, max_slowdown, outcome, comparisons })
+        let names = candidates.iter().map(|candidate| candidate.name.clone()).collect();
+        Ok(Self { settings, names, max_slowdown, outcome, comparisons })
     }
 
     pub(crate) fn verdict(&self) -> Verdict {
@@ -106,6 +109,9 @@ impl<'a> Report<'a> {
                 json["program"] = json!(failure.program);
                 json["explanations"] = json!([failure.explanation]);
                 json["stderr"] = json!(failure.stderr);
+                if self.names.len() > 1 {
+                    json["compared"] = json!(self.names);
+                }
             }
         }
         if let Some((limit, section)) = self.max_slowdown.zip(self.slowdowns()) {

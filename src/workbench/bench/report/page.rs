@@ -7,12 +7,15 @@ use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::{Flamegraph, ProgramFigures};
 use crate::workbench::bench::table::{self, Row};
 use crate::workbench::report::html::{bullet_list, head, list_link, output_lines, version_note};
+use crate::workbench::text::chart::COLOURS;
 use crate::workbench::text::format::{counted, printable};
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
 .sentence::first-letter { text-transform: uppercase; }
 .headline strong { font-size: 1.4rem; }
 td:first-child { padding-left: 0; text-align: left; }
+.legend { margin: 0.4rem 0; padding: 0; list-style: none; font-size: 0.9rem; }
+.swatch { display: inline-block; width: 0.8em; height: 0.8em; margin-right: 0.4em; border-radius: 0.15em; }
 .picture img { display: block; max-width: 100%; }
 ";
 
@@ -24,7 +27,7 @@ pub(super) fn page(report: &Report<'_>) -> Markup {
             (head(&title, STYLE))
             body {
                 main class=(report.verdict().name()) {
-                    nav { (list_link(report.settings.mix.workload().name())) }
+                    nav { (list_link(report.settings.mix.workload().name(), false)) }
                     h1 { (title) }
                     @for section in report.slowdowns().into_iter().chain(report.ratios()) {
                         h2.sentence { (printable(&section.heading)) }
@@ -54,6 +57,12 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
         h2 { "Latency over load" }
         figure {
             div.picture { (PreEscaped(chart::draw(programs))) }
+            // The names are no part of the picture, because a long one needs several lines.
+            ul.legend {
+                @for (program, colour) in programs.iter().zip(COLOURS) {
+                    li { span.swatch style={ "background: " (colour) } {} (printable(&program.program)) }
+                }
+            }
             figcaption { (chart::CAPTION) }
         }
 

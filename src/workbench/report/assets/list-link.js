@@ -2,5 +2,9 @@
 "use strict";
 {
   const link = /** @type {HTMLAnchorElement} */ (document.getElementById("list-link"));
-  if (location.pathname.split("/").at(-3) !== encodeURI(link.dataset.workload ?? "")) link.href = "../index.html";
+  if (location.pathname.split("/").at(-3) !== encodeURI(link.dataset.workload ?? "")) {
+    for (const each of [link, document.getElementById("grades-link")]) {
+      each?.setAttribute("href", each.getAttribute("href")?.slice("../".length) ?? "");
+    }
+  }
 }

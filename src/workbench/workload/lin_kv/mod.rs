@@ -339,7 +339,7 @@ impl Finding for linearizable::LinearizableResults {
             Detail::new("keys", "keys", self.keys),
             Detail::new("anomalies", "not linearizable", self.anomalies.total),
             Detail::new("undecided", "unknown", self.undecided.total),
-            Detail::new("explained", "successful operations", self.explained),
+            Detail::new("explained", "", self.explained),
             Detail::new("longest_orders", "", orders),
         ]
     }

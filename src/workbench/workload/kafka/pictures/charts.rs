@@ -1,7 +1,7 @@
 //! Charts of how far clients were behind: in messages, and in time.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::kafka::{KafkaResults, Key, Lag};
@@ -98,16 +98,11 @@ pub(super) fn lags(lags: &[Lag], by: &str, series_name: impl Fn(&Lag) -> String)
     let legend = legend(worst_series(lags, &series_name));
     let mut chart = Chart::new("behind", " s", Scale::up_to(seconds(longest)), end, &legend);
 
-    let mut dots = BTreeSet::new();
-    for lag in lags {
+    chart.dots(lags.iter().map(|lag| {
         let name = series_name(lag);
         let series = legend.iter().find(|series| series.name == name);
-        let colour = series.map_or(COLOURS[SERIES_MAX], |series| series.colour);
-        dots.insert((colour, chart.cell(lag.at, seconds(lag.age))));
-    }
-    for (colour, cell) in dots {
-        chart.dot(cell, colour);
-    }
+        (lag.at, seconds(lag.age), series.map_or(COLOURS[SERIES_MAX], |series| series.colour))
+    }));
 
     Some(Picture {
         file: format!("lag-by-{by}.svg"),
