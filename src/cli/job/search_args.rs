@@ -108,7 +108,8 @@ nodes, clients, rate, time limit, latency, the pause after init_ok, and the kind
 Without --nemesis and --fault, the faults are those of the network, pauses, stalled threads, and kills if the program of \
 --bin writes to its data folder. With --availability, they are only those of the network. A task adds short stalls.
 
-Exit status: 0 no seed failed, 1 a seed failed, 2 most seeds are unknown, 254 invalid arguments, 255 the search ended early.";
+Exit status: 0 no seed failed, 1 a seed failed, 2 unknown (most seeds are unknown, a failure does not repeat, or a gap shows a \
+fault), 254 invalid arguments, 255 the search ended early.";
 
 impl ExploreArgs {
     /// Whether an option, the task or the plan sets the nodes. Then a reduced test has to keep them all.

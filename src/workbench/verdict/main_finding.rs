@@ -36,7 +36,7 @@ fn usual_causes(finding: &str) -> String {
 fn help_for_recording(finding: &str, verdict: Verdict, workload: &str) -> Option<String> {
     match finding {
         _ if verdict == Verdict::Invalid => Some(usual_causes(finding)),
-        NOTHING_CHECKED => Some("record a history with more successful operations".to_owned()),
+        NOTHING_CHECKED => Some("record a history with invocations and successful operations".to_owned()),
         _ => catalog::next_step(finding, workload),
     }
 }
