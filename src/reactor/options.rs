@@ -25,8 +25,8 @@ pub struct Options {
     /// [timed out](crate::Config::answer_within). With zero they get no response.
     pub drain_timeout: Duration,
     /// Interval between logs of the metrics while messages arrive. [`Duration::MAX`] disables these logs. The metrics are
-    /// also logged at the end, and on SIGUSR1. Only the latter does not need the log level info. Outside the workbench, the
-    /// first interval is at most a second, because Maelstrom kills its nodes.
+    /// also logged at the end, and on SIGUSR1. SIGUSR1 logs them at any level, and the other logs need level info. Outside
+    /// the workbench, the first interval is at most a second, because Maelstrom kills its nodes.
     pub stats_interval: Duration,
     /// A file for all messages received and sent, one line of JSON each. `{node}` in its name becomes the node's id, because
     /// Maelstrom passes the same options to all nodes.

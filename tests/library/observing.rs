@@ -12,6 +12,7 @@ use crate::support::{
 };
 use messenger::nodes::course::Messenger;
 use messenger::workbench::TestCluster;
+use messenger::{Context, Handler, Policy, Request};
 use serde_json::{Value, json};
 
 fn start() -> TestCluster {
@@ -124,6 +125,27 @@ fn a_forgotten_call_is_no_timeout_of_its_peer() {
 
     let report = report(&mut cluster);
     assert_eq!([&report["reaped"], &report["round_trip_us"]["all"]["timeouts"]], [1, 0], "{report}");
+}
+
+#[test]
+fn a_forgotten_call_with_retries_names_its_silent_peer() {
+    struct Gossiper;
+
+    impl Handler for Gossiper {
+        fn on_request(&mut self, _: &Request, cx: &mut Context<Self>) -> messenger::Result {
+            let repeat = Policy::repeat(3, Duration::from_millis(100));
+            cx.call("n2", "gossip").policy(repeat).forget().unwrap();
+            Ok(())
+        }
+    }
+
+    let mut cluster = n1(Gossiper, messenger::Config::default());
+    cluster.receive("c1", json!({"type": "start"}));
+    cluster.pass_ms(1000);
+
+    let now = cluster.now();
+    let report: Value = serde_json::from_str(&cluster.node_mut::<Gossiper>("n1").report(now)).unwrap();
+    assert_eq!(report["round_trip_us"]["by_peer"]["n2"]["timeouts"], 3, "{report}");
 }
 
 #[test]

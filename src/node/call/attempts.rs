@@ -161,7 +161,9 @@ impl<H> Context<'_, H> {
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
         let expects_reply = call.callback.is_some();
-        if refusal.is_none() && expects_reply {
+        let repeats_until_reply =
+            call.retries.as_ref().is_some_and(|retries| retries.policy.may_retry_timeout());
+        if refusal.is_none() && (expects_reply || repeats_until_reply) {
             core.writer.metrics.calls.failures(peer.0).timeouts += 1;
         }
         let retries = call.retries.as_mut().filter(|retries| {

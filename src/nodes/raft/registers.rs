@@ -132,7 +132,7 @@ impl Registers {
     #[inline]
     fn set(&mut self, key: &OwnedValue, value: &OwnedValue) {
         match self.values.get_mut(key.raw()) {
-            Some(old) => old.clone_from(value),
+            Some(old) => *old = value.clone(),
             None => drop(self.values.insert(key.raw().to_owned(), value.clone())),
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! This module has no access to the world, so nothing that a node does here can change the results.
 //!
-//! In virtual time, nodes get only SIGKILL: computing takes no time there, so their service times would mislead.
+//! In virtual time, nodes get only SIGKILL: the tracer would have to run them beyond the end of the test.
 
 use std::io::{ErrorKind, Read as _};
 use std::thread;

@@ -25,7 +25,7 @@ pub(super) fn section(nodes: &[NodeMetrics]) -> Markup {
     html! {
         @if !nodes.is_empty() {
             h2 { "Metrics of the nodes" }
-            p.note { "Each node has measured these since its last start." }
+            p.note { "A restart resets the metrics of a node. In virtual time, computing takes no time." }
             @if nodes.iter().any(|node| node.printed.is_some()) {
                 p.note { "A node with a time printed no final metrics. Its rows omit the rest of the test." }
             }
