@@ -801,7 +801,7 @@ impl Leader {
     /// The leader's own number and that of each follower, in descending order.
     #[inline]
     fn descending(&self, own: u64, number: impl Fn(&Follower) -> u64) -> SmallVec<[u64; 8]> {
-        let mut numbers: SmallVec<_> = self.followers.values().map(number).chain([own]).collect();
+        let mut numbers: SmallVec<[u64; 8]> = self.followers.values().map(number).chain([own]).collect();
         numbers.sort_unstable_by(|a, b| b.cmp(a));
         numbers
     }
