@@ -317,7 +317,7 @@ fn timeouts_of_both_results_are_visible_and_probes_count_nowhere() {
 }
 
 #[test]
-fn a_drawn_time_limit_has_three_digits() {
+fn a_time_limit_has_three_significant_digits() {
     let settings = Settings { time_limit: Duration::from_micros(83_909), ..settings(1) };
     let html = fs::read_to_string(write_report("digits", &Echo, settings).join("index.html")).unwrap();
     assert!(html.contains("<dd>0.0839 s</dd>"));

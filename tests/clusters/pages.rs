@@ -29,7 +29,7 @@ fn store(name: &str) -> Option<Page> {
         json!({"verdict": "invalid", "seed": 20, "nodes": 2, "program": format!("{LONG}-1/node")}),
         json!({"verdict": "unknown", "seed": 12, "nodes": 12, "program": format!("{LONG}-2/node"),
                "explanations": ["no cas succeeded for 1,500 ms. Maelstrom reports this as invalid"]}),
-        json!({"verdict": "valid", "seed": 3, "task_failure": "too slow", "program": "./zoë (c++)"}),
+        json!({"verdict": "valid", "seed": 3, "task": "3c", "task_failure": "too slow", "program": "./zoë (c++)"}),
         json!({"verdict": "incomplete", "seed": 4, "program": "./node"}),
         json!({"verdict": "valid", "kind": "bench", "program": "./new", "programs": comparison}),
         json!({"verdict": "invalid", "kind": "bench", "program": "./old", "compared": ["./new", "./old"]}),

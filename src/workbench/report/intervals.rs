@@ -10,7 +10,7 @@ use crate::workbench::text::chart::WIDTH;
 /// Number of intervals of a test without outages.
 const INTERVALS: u64 = 50;
 
-/// Returns the ascending bounds of the intervals, from 0 to at least `end`. An interval does not include its upper bound.
+/// Returns the ascending bounds of the intervals, from 0 to at least `end`. An interval excludes its upper bound.
 ///
 /// `successes` has the sorted times of the successful responses.
 pub(super) fn bounds(end: u64, successes: &[u64], faults: &[Range<u64>]) -> Vec<u64> {
@@ -33,7 +33,7 @@ pub(super) fn bounds(end: u64, successes: &[u64], faults: &[Range<u64>]) -> Vec<
     bounds
 }
 
-/// Returns the spans without a success from the start of a fault to the end of a fault, in the order of their times.
+/// Returns the spans without a success, in order. Each is from the start of a fault to the end of a fault.
 ///
 /// A response that was on its way can arrive up to `delay` after the start of a fault.
 fn outages(successes: &[u64], faults: &[Range<u64>], delay: u64) -> Vec<Range<u64>> {

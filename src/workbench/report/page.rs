@@ -12,7 +12,9 @@ use crate::time::Duration;
 use crate::workbench::checker::Quantiles;
 use crate::workbench::checker::stats::{Availability, Counts};
 use crate::workbench::environment::journal::Traffic;
-use crate::workbench::text::format::{brief, counted, millis, printable, rounded, significant, thousands};
+use crate::workbench::text::format::{
+    brief, counted, millis, printable, rounded, significant, thousands, with_decimals,
+};
 use crate::workbench::verdict::effects;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
@@ -215,7 +217,7 @@ fn messages(report: &Report<'_>, diagram: Option<&Picture>) -> Markup {
 fn messages_row(name: &str, traffic: Traffic, operations: usize) -> Vec<String> {
     let sent = traffic.sent as f64;
     let per_operation = sent / operations.max(1) as f64;
-    vec![name.to_owned(), brief(sent), brief(traffic.received as f64), significant(per_operation)]
+    vec![name.to_owned(), brief(sent), brief(traffic.received as f64), with_decimals(per_operation, 2)]
 }
 
 fn settings(report: &Report<'_>) -> Markup {

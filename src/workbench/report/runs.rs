@@ -76,11 +76,8 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
     let gap = outcome.gaps.iter().next().map(ToString::to_string);
     let reason = reason.or(outcome.task_failure.as_ref()).or(gap.as_ref()).map_or("", String::as_str);
     let tags = (!outcome.program.is_empty()).then(|| {
-        tags(
-            outcome.is_passed(),
-            outcome.task_failure.is_none().then(|| outcome.status().name()),
-            outcome.seed,
-        )
+        let status = outcome.status().name();
+        tags(outcome.is_passed(), (verdict == status).then_some(status), outcome.seed)
     });
 
     Some(html! {

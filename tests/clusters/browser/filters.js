@@ -17,12 +17,15 @@ const checkOnlySelection = async () => {
   const timeouts = [...$("timeline-list").querySelectorAll("a")].map((link) => link.textContent);
   check(timeouts.length > 5, timeouts);
   await visit("op=" + timeouts[0] + "&only=op%3D" + timeouts[0]);
-  while (+addressed("op") < +timeouts[0] + 30) {
+  let lateResponses = 0;
+  for (let step = 0; step < 30; step++) {
     const ids = rows().map(rowText).filter((text) => / (from|to) c\d/.test(text))
       .map((text) => (text.match(/"in_reply_to":(\d+)/) ?? text.match(/"msg_id":(\d+)/))[1]);
     check(new Set(ids).size === 1, rows().map(rowText));
+    if (timeouts.includes(addressed("op"))) lateResponses += ids.length - 1;
     press(null, "n");
   }
+  check(lateResponses > 0, "no late response is listed");
   press(null, "Escape");
 };
 
@@ -41,5 +44,6 @@ const checkSearch = () => {
     return [...$("timeline-list").children].map((row) => row.children[4].textContent);
   };
   check(requests("CAS [15").length > 0, "no operation on key 15");
+  check(requests("CAS [1").length > 0, "no operation on key 1");
   check(requests("CAS [1").every((text) => text.startsWith("cas [1,")), requests("CAS [1"));
 };

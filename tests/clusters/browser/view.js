@@ -48,6 +48,8 @@ const checkKeys = async () => {
       addresses.add(location.hash);
     }
     check(addresses.size === 2, key + ": " + [...addresses]);
+    const span = { ArrowLeft: [32, 42], ArrowRight: [36, 46], "+": [36, 42], n: [34, 44], p: [34, 44] }[key];
+    if (span) check([+addressed("from"), +addressed("to")].join() === span.join(), key + ": " + location.hash);
   }
 };
 

@@ -1,7 +1,7 @@
 // Shows the rows of a table that match each term of the filter. The address has the filter, as in index.html?find=failed.
 "use strict";
 document.addEventListener("DOMContentLoaded", () => {
-  /** @typedef {{ elements: Element[], tags: string[], text: string }} Row */
+  /** @typedef {{ elements: Element[], tags: string[], text: string, fullText: string }} Row */
 
   // A term is a text in quotes, a number with its noun, or a word.
   const TERM = /"([^"]*)"?|(?:--)?(?:seed|task)[\s=:]*\d\S*|\d[\d.]*\s+(?:nodes?|clients?|m?s|a second)(?!\S)|not\s+verified|\S+/g;
@@ -13,15 +13,19 @@ document.addEventListener("DOMContentLoaded", () => {
   /** @param {string} text */
   const normalized = (text) => text.normalize().toLowerCase().replace(/(?<=\d),(?=\d{3})/g, "").replace(/\s+/g, " ");
 
-  // The texts of two elements are two words.
+  // The texts of two elements are two words. A quantity is an element only in a narrow window, so it stays in its sentence.
   /** @type {(node: Node) => string} */
-  const textOf = (node) => node instanceof Text ? node.data : " " + [...node.childNodes].map(textOf).join("") + " ";
+  const textOf = (node) => {
+    if (!(node instanceof Element) || node.matches(".quantity")) return node.textContent ?? "";
+    return " " + [...node.childNodes].map(textOf).join("") + " ";
+  };
 
   /** @type {Row[]} */
   const rows = [...document.querySelectorAll("tbody tr")].map((row) => {
     const details = document.getElementById(row.getAttribute("data-details") ?? "");
     const elements = details ? [row, details] : [row];
-    return { elements, tags: row.getAttribute("data-tags")?.split(" ") ?? [], text: normalized(elements.map(textOf).join("")) };
+    const tags = row.getAttribute("data-tags")?.split(" ") ?? [];
+    return { elements, tags, text: normalized(textOf(row)), fullText: normalized(elements.map(textOf).join("")) };
   });
   const hasVerdicts = rows.some((row) => row.tags.some((tag) => VERDICTS.includes(tag)));
 
@@ -40,10 +44,11 @@ document.addEventListener("DOMContentLoaded", () => {
   const patternOf = (text) => new RegExp(
     (/^[\p{L}\p{N}]/u.test(text) ? "(?<![\\p{L}\\p{N}])" : "") + text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&") + (/\d$/.test(text) ? "(?!\\d)" : ""), "u");
 
+  // Only a text in quotes is also searched in the details, where a student's name could match another word.
   /** @type {(match: RegExpMatchArray) => (row: Row) => boolean} */
   const conditionOf = ([term, quoted]) => {
-    const tag = tagOf(term), pattern = patternOf(quoted ?? term);
-    return (row) => tag ? row.tags.includes(tag) : pattern.test(row.text);
+    const tag = tagOf(term), pattern = patternOf(quoted ?? term.replace(/^(?:--)?task[\s=:]*(?=\d)/, "task "));
+    return (row) => tag ? row.tags.includes(tag) : pattern.test(quoted ? row.fullText : row.text);
   };
 
   const show = () => {

@@ -85,6 +85,8 @@ const readAddress = (isFirst = false) => {
 
 const followAddress = () => {
   if (location.hash === knownAddress) return;
+  // After Back, the browser restores the position.
+  const isLinkToPart = !location.hash.includes("=");
   readAddress();
-  scrollToPart();
+  if (isLinkToPart) scrollToPart();
 };

@@ -19,11 +19,12 @@ const requestOf = ({ place: end, dest, body }) => {
 };
 
 // Returns the operation of a client's request or response, or null. A late response arrives during a later operation.
+// A response that names no request belongs to the operation during which it was sent.
 /** @param {Message} one */
 const operationOf = (one) => {
   const client = clientOf(one), list = byClient.get(client) ?? [];
-  const request = one.dest === client ? requestOf(one) : one;
-  const operation = request && list[lowerBound(list, request.at + 0.5, (operation) => operation.invoked) - 1];
+  const request = (one.dest === client && requestOf(one)) || one;
+  const operation = list[lowerBound(list, request.at + 0.5, (operation) => operation.invoked) - 1];
   return operation && request.at <= operation.completed ? operation : null;
 };
 
@@ -34,6 +35,16 @@ const valuesOf = (operation) => {
   let value = operation.request;
   while (Array.isArray(value)) value = value[value.length - 1];
   return ["number", "string"].includes(typeof value) ? [value] : [];
+};
+
+// Returns the first response to a request that was sent after a time, as a list of at most one place.
+/** @param {Message} request @param {number} after */
+const lateResponse = ({ src, body }, after) => {
+  for (let place = lowerBound(sent, after + 0.5); place < messageLines.length; place++) {
+    const one = messageLines[place].includes('"' + src + '"') ? message(place) : null;
+    if (one?.dest === src && one.body.in_reply_to === body.msg_id) return [place];
+  }
+  return [];
 };
 
 // Returns the messages of an operation's client, and the calls of its node with their responses.
@@ -56,7 +67,8 @@ const exchangedFor = (operation) => {
     const isOwn = (src === client || dest === client) && operationOf(message(place)) === operation;
     if (isCall || isOwn || calls.has(src + " " + dest + " " + body.in_reply_to)) places.push(place);
   }
-  return places;
+  const last = places.map((place) => message(place)).filter(({ src, dest }) => src === client || dest === client).at(-1);
+  return last?.src === client ? [...places, ...lateResponse(last, completed)] : places;
 };
 
 // Returns the messages between nodes that have a value, from a time on.

@@ -71,7 +71,7 @@ const lastArrival = sent.map((at, place) => {
   return line[end - 1] === "[" ? at : +line.slice(Math.max(line.lastIndexOf(",", end), line.lastIndexOf("[", end)) + 1, end);
 });
 
-// Returns the places of the messages that were on their way at some time of a span.
+// Returns the places of the messages that were in transit at some time of a span.
 /** @param {Span} span */
 const placesDuring = ({ from, to }) => {
   const places = [];

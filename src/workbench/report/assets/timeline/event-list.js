@@ -20,7 +20,7 @@ eventList.style.setProperty("--who", Math.max(3, ...nodeLanes.map(({ name }) => 
 // The events that pass the filters.
 /** @type {number[]} */
 let listedEvents = [];
-// The event at which the list stands, even if a filter hides it.
+// The event to which the list is scrolled, even if a filter hides it.
 let anchor = 0;
 
 const searchTexts = new Array(events.count);

@@ -1,15 +1,16 @@
 // The keys.
 
+/** @param {Operation | null | undefined} operation */
+const overlapsView = (operation) => operation && operation.invoked <= view.to && operation.completed >= view.from;
+
 // Returns the operation after or before the selection. If the selection is not in view, the view's first or last one.
 /** @param {1 | -1} by */
 const neighbourOperation = (by) => {
   const { operation, message, event } = selected;
   /** @param {number} at */
   const firstFrom = (at) => lowerBound(operations, at, (operation) => operation.invoked);
-  /** @param {Operation | null | undefined} one */
-  const isVisible = (one) => one && one.invoked <= view.to && one.completed >= view.from;
 
-  if (isVisible(operation)) {
+  if (overlapsView(operation)) {
     const next = operations[operation.index + by];
     // The successor of a long operation can have ended before the view.
     return by > 0 && next?.completed < view.from ? operations[firstFrom(view.from)] : next;
@@ -22,7 +23,7 @@ const neighbourOperation = (by) => {
 /** @param {1 | -1} by */
 const stepOperation = (by) => {
   const next = neighbourOperation(by);
-  if (next) select("op=" + next.index, spanWith(next.invoked));
+  if (next) select("op=" + next.index, overlapsView(next) ? { from: view.from, to: view.to } : spanWith(next.invoked));
 };
 
 /** @param {number} by */
@@ -60,10 +61,14 @@ const LIST_KEYS = {
   Home: () => stepEvent(-Infinity), End: () => stepEvent(Infinity),
 };
 
-// A text field needs all keys. A wide table or picture with the focus needs the arrows to scroll.
+// A text field needs all keys. A table or picture that is too wide needs the arrows to scroll, and a selected text
+// needs them with Shift.
 /** @param {KeyboardEvent} event */
-const isKeyOfTarget = ({ target, key }) =>
-  target instanceof Element && target.matches(key.startsWith("Arrow") ? "input, .wide, .picture" : "input");
+const isKeyOfTarget = ({ target, key, shiftKey }) => {
+  if (!(target instanceof Element)) return false;
+  const wide = target.closest(".wide, .picture");
+  return target.matches("input") || (key.startsWith("Arrow") && (shiftKey || wide?.scrollWidth > wide?.clientWidth));
+};
 
 document.addEventListener("keydown", (event) => {
   if (isKeyOfTarget(event) || !runKey(event, PAGE_KEYS) || event.key === "Escape") return;
