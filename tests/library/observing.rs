@@ -133,7 +133,7 @@ fn a_forgotten_call_with_retries_names_its_silent_peer() {
 
     impl Handler for Gossiper {
         fn on_request(&mut self, _: &Request, cx: &mut Context<Self>) -> messenger::Result {
-            let repeat = Policy::repeat(3, Duration::from_millis(100));
+            let repeat = Policy::repeat(3, messenger::Duration::from_millis(100));
             cx.call("n2", "gossip").policy(repeat).forget().unwrap();
             Ok(())
         }

@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_test_without_faults_has_equal_intervals() {
-        assert_eq!(bounds(5_000, &[7, 4_999], &[]), Vec::from_iter((0..=5_000).step_by(100)));
+        assert_eq!(bounds(5_000, &[7, 4_999], &[]), (0..=5_000).step_by(100).collect::<Vec<_>>());
     }
 
     #[test]

@@ -82,11 +82,13 @@ const checkLayout = () => atBothWidths((view) => {
 
 const shownRows = () => [...document.querySelectorAll("tbody tr:not([hidden]) th")].map((cell) => cell.textContent);
 
+const filterField = () => /** @type {HTMLInputElement} */ ($("find"));
+
 // Checks the tests of the list, each given by the last digit of its time.
 const checkShownTests = (expected) => {
   const found = shownRows().map((time) => /(\d) UTC$/.exec(time)[1]).sort().join("");
-  check(found === expected, $("find").value + " finds " + found);
-  check($("count").textContent === ($("find").value ? expected.length + " of " : "") + "7 tests", $("count").textContent);
+  check(found === expected, filterField().value + " finds " + found);
+  check($("count").textContent === (filterField().value ? expected.length + " of " : "") + "7 tests", $("count").textContent);
 };
 
 const checkFilter = (longName) => {
@@ -107,7 +109,7 @@ const checkListLoad = async () => {
   const stage = +(sessionStorage.stage ?? 0), typed = 'failed "2 nodes" /node';
   sessionStorage.stage = stage + 1;
   const [filter, tests] = [["", "1234567"], ["seed 2", "1"]][stage] ?? [typed, "2"];
-  check($("find").value === filter, "load " + stage + " has the filter " + $("find").value);
+  check(filterField().value === filter, "load " + stage + " has the filter " + filterField().value);
   checkShownTests(tests);
 
   const leave = [
@@ -140,7 +142,7 @@ const checkGrades = async (names) => {
 
   set("find", "");
   await new Promise((resolve) => { addEventListener("popstate", resolve); history.back(); });
-  check($("find").value === "failed" && shownRows().length === 1, shownRows());
+  check(filterField().value === "failed" && shownRows().length === 1, shownRows());
 };
 
 // A link to a section scrolls to it, and keeps the selection of the timeline.
