@@ -64,6 +64,18 @@ fn one_round_has_no_interval() {
 }
 
 #[test]
+fn a_failed_comparison_is_listed_under_both_programs() {
+    let Some(bench) = Bench::with_python("failed-comparison") else { return };
+    let results = compare(&bench, "--rounds 1", "pass", "os._exit(3)");
+    assert_eq!(results["verdict"], "invalid", "{results}");
+    let names = results["compared"].as_array().unwrap();
+    assert_eq!((names.len(), &names[1]), (2, &results["program"]), "{results}");
+
+    let index = bench.read("../../index.html");
+    assert!(index.contains("node.py 3 pass") && index.contains("os._exit(3)"), "{index}");
+}
+
+#[test]
 fn a_limit_needs_another_program_and_a_percentage() {
     let bench = Bench::new("limit");
     for flags in ["--max-slowdown 5", "--against x --max-slowdown=-1", "--against x --max-slowdown NaN"] {
