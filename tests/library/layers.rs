@@ -266,6 +266,7 @@ fn only_the_shells_need_unix() {
         "processes",
         "program",
         "running",
+        "shutdown",
         "sparse",
         "start_error",
         "stderr",

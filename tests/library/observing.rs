@@ -120,7 +120,8 @@ fn each_peer_has_its_timeouts_and_errors() {
 #[test]
 fn a_forgotten_call_is_no_timeout_of_its_peer() {
     let mut cluster = start();
-    cluster.receive("c1", json!({"type": "proxy", "msg_id": 1, "target": "n2", "inner": {"type": "read"}}));
+    let send = json!({"type": "send_fire_forget", "msg_id": 1, "target": "n2", "payload": {"type": "read"}});
+    cluster.receive("c1", send);
     cluster.pass_ms(10_000);
 
     let report = report(&mut cluster);

@@ -45,8 +45,8 @@ const EXAMPLES: &str = "Examples:
     messenger explore -w broadcast --planted --seeds 50 --keep-going --shard 2/2 --summary shards/2.json
     messenger merge shards
 
-Exit status: 0 no seed failed, 1 a seed failed, 2 unknown (as for explore, or a shard is missing, unfinished or of another \
-build), 254 invalid arguments or files.";
+Exit status: 0 no seed failed, 1 a seed failed, 2 unknown, or a shard is missing, unfinished or of another build, 254 \
+invalid arguments or files.";
 
 /// The shards of one search.
 struct Merged {

@@ -18,6 +18,7 @@ mod figures;
 #[cfg_attr(not(feature = "cli"), path = "no_flamegraph.rs")]
 mod flamegraph;
 mod measurement;
+mod mix;
 mod network;
 mod pacer;
 mod pending;
@@ -41,8 +42,9 @@ mod written;
 #[cfg(feature = "cli")]
 pub(crate) use self::{
     flamegraph::missing_symbols,
+    mix::Mix,
     report::Report,
     settings::{Candidate, Load, Observer, Settings},
     slowdown::MaxSlowdown,
-    traffic::{ECHO_SIZES, Mix},
+    traffic::ECHO_SIZES,
 };

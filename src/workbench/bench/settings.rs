@@ -6,7 +6,7 @@ use std::{fmt, io};
 
 use serde::Serialize;
 
-use super::traffic::Mix;
+use super::mix::Mix;
 use crate::workbench::driver::program::Program;
 use crate::workbench::text::format::{brief, thousands};
 use crate::workbench::workload::Rpc;

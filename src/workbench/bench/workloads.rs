@@ -1,6 +1,6 @@
 //! The workload of each mix.
 
-use super::traffic::Mix;
+use super::mix::Mix;
 use crate::workbench::workload::{self, Workload};
 
 impl Mix {

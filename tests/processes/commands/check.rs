@@ -66,7 +66,7 @@ fn an_indeterminate_transaction_without_an_invocation_stays_in_its_session() {
 ";
     let args = ["check", "-w", "txn-list-append", "--consistency-models", "strong-session-serializable", "-"];
     let (status, stdout, stderr) = run_text(messenger(&args), history.as_bytes());
-    assert!(status == Some(1) && stdout.contains("G0-process"), "{stdout}{stderr}");
+    assert!(status == Some(1) && stdout.contains("G1c-process"), "{stdout}{stderr}");
 }
 
 #[test]

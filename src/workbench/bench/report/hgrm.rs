@@ -4,8 +4,21 @@ use std::fmt;
 
 use hdrhistogram::Histogram;
 
+use crate::workbench::bench::figures::ProgramFigures;
+use crate::workbench::bench::settings::Load;
+
 /// The default of `outputPercentileDistribution` in the Java library.
 const TICKS_PER_HALF_DISTANCE: u32 = 5;
+
+/// Returns a name for each load of a program, such as `latency-against-1-3-rate-1000.hgrm`. The first program has number 0.
+pub(super) fn latency_files(number: usize, program: &ProgramFigures) -> impl Iterator<Item = String> {
+    let against = if number == 0 { String::new() } else { format!("against-{number}-") };
+    (1..).zip(&program.loads).map(move |(row, figures)| match figures.load {
+        Load::Flood => format!("latency-{against}{row}-flood.hgrm"),
+        Load::Closed { concurrency } => format!("latency-{against}{row}-concurrency-{concurrency}.hgrm"),
+        Load::Open { rate } => format!("latency-{against}{row}-rate-{rate}.hgrm"),
+    })
+}
 
 /// Displays a histogram of nanoseconds in microseconds.
 pub(super) struct Hgrm<'a>(pub &'a Histogram<u64>);

@@ -9,13 +9,14 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use self::hgrm::Hgrm;
+use self::hgrm::{Hgrm, latency_files};
+use self::page::{Page, Section};
 use super::comparison::{Comparison, compare};
 use super::error::Failure;
 use super::figures::ProgramFigures;
-use super::settings::{Candidate, Load, Observer, Settings};
+use super::mix::Mix;
+use super::settings::{Candidate, Observer, Settings};
 use super::slowdown::MaxSlowdown;
-use super::traffic::Mix;
 use super::{flamegraph, rounds, text};
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::checksums;
@@ -30,12 +31,6 @@ pub(crate) struct Report<'a> {
     max_slowdown: Option<MaxSlowdown>,
     outcome: Result<Vec<ProgramFigures>, Failure>,
     comparisons: Vec<Comparison>,
-}
-
-/// Sentences below a heading, which the terminal and the page share.
-struct Section {
-    heading: String,
-    sentences: Vec<String>,
 }
 
 impl<'a> Report<'a> {
@@ -129,7 +124,14 @@ impl<'a> Report<'a> {
             files.extend(latency_files(number, program).zip(texts));
         }
         let written = write_texts(folder, files.iter().map(|(name, text)| (&**name, &**text)));
-        written.and(checksums::write_with_page(folder, &page::page(self).into_string()))
+        let page = Page {
+            title: self.title(),
+            workload: self.settings.mix.workload().name(),
+            verdict: self.verdict(),
+            sections: self.slowdowns().into_iter().chain(self.ratios()).collect(),
+            outcome: self.outcome.as_deref(),
+        };
+        written.and(checksums::write_with_page(folder, &page::render(&page).into_string()))
     }
 
     fn ratios(&self) -> Option<Section> {
@@ -168,14 +170,4 @@ impl<'a> Report<'a> {
     fn echo_size(&self) -> Option<usize> {
         (self.settings.mix == Mix::Echo).then_some(self.settings.echo_size)
     }
-}
-
-/// Returns a name for each load of a program, such as `latency-against-1-3-rate-1000.hgrm`. The first program has number 0.
-fn latency_files(number: usize, program: &ProgramFigures) -> impl Iterator<Item = String> {
-    let against = if number == 0 { String::new() } else { format!("against-{number}-") };
-    (1..).zip(&program.loads).map(move |(row, figures)| match figures.load {
-        Load::Flood => format!("latency-{against}{row}-flood.hgrm"),
-        Load::Closed { concurrency } => format!("latency-{against}{row}-concurrency-{concurrency}.hgrm"),
-        Load::Open { rate } => format!("latency-{against}{row}-rate-{rate}.hgrm"),
-    })
 }

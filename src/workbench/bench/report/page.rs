@@ -2,10 +2,12 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::{Report, chart, latency_files};
+use super::chart;
+use super::hgrm::latency_files;
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::{Flamegraph, ProgramFigures};
 use crate::workbench::bench::table::{self, Row};
+use crate::workbench::checker::Verdict;
 use crate::workbench::report::html::{bullet_list, head, list_link, output_lines, version_note};
 use crate::workbench::text::chart::COLOURS;
 use crate::workbench::text::format::{counted, printable};
@@ -19,21 +21,36 @@ td:first-child { padding-left: 0; text-align: left; }
 .picture img { display: block; max-width: 100%; }
 ";
 
-pub(super) fn page(report: &Report<'_>) -> Markup {
-    let title = format!("Benchmark: {}", report.title());
+/// Sentences below a heading, which the terminal and the page share.
+pub(super) struct Section {
+    pub heading: String,
+    pub sentences: Vec<String>,
+}
+
+pub(super) struct Page<'a> {
+    pub title: String,
+    pub workload: &'a str,
+    pub verdict: Verdict,
+    /// The comparisons, which stand before the figures.
+    pub sections: Vec<Section>,
+    pub outcome: Result<&'a [ProgramFigures], &'a Failure>,
+}
+
+pub(super) fn render(page: &Page<'_>) -> Markup {
+    let title = format!("Benchmark: {}", page.title);
     html! {
         (DOCTYPE)
         html lang="en" {
             (head(&title, STYLE))
             body {
-                main class=(report.verdict().name()) {
-                    nav { (list_link(report.settings.mix.workload().name(), false)) }
+                main class=(page.verdict.name()) {
+                    nav { (list_link(page.workload, false)) }
                     h1 { (title) }
-                    @for section in report.slowdowns().into_iter().chain(report.ratios()) {
+                    @for section in &page.sections {
                         h2.sentence { (printable(&section.heading)) }
                         (bullet_list(&section.sentences))
                     }
-                    @match &report.outcome {
+                    @match page.outcome {
                         Ok(programs) => (figures(programs)),
                         Err(failure) => (failure_section(failure)),
                     }

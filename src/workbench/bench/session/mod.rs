@@ -10,12 +10,13 @@ use super::burst::Burst;
 use super::clients::{Purpose, Response};
 use super::error::{Error, NodeError};
 use super::measurement::{Measurement, add_each};
+use super::mix::Mix;
 use super::network::{INBOX_MAX, Network};
 use super::pacer::{Due, Pacer};
 use super::probe::{LATENCY_MAX, Probe, Times};
 use super::process::{self, Process};
 use super::settings::{Load, Observer, Settings};
-use super::traffic::{Mix, Traffic};
+use super::traffic::Traffic;
 use super::usage::{Usage, driver_cpu};
 
 /// Minimum timeout of `init`, which includes the start of the program.

@@ -12,8 +12,8 @@ use super::{Session, cpu_between};
 use crate::workbench::bench::clients::Purpose;
 use crate::workbench::bench::error::Error;
 use crate::workbench::bench::measurement::Measurement;
+use crate::workbench::bench::mix::Mix;
 use crate::workbench::bench::process::Process;
-use crate::workbench::bench::traffic::Mix;
 use crate::workbench::bench::usage::Usage;
 
 const WINDOW: Duration = Duration::from_millis(20);
