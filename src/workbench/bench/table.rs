@@ -163,7 +163,7 @@ fn memory(program: &ProgramFigures) -> String {
 }
 
 fn stderr_lines(program: &ProgramFigures) -> String {
-    format!("lines on stderr per request: {}", brief(program.stderr_lines_per_request))
+    format!("lines on stderr per request: {}", significant(program.stderr_lines_per_request))
 }
 
 fn responses(program: &ProgramFigures) -> String {

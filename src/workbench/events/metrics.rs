@@ -42,12 +42,12 @@ pub(crate) struct RoundTrips {
 pub(crate) struct Times {
     #[serde(deserialize_with = "rounded")]
     pub(crate) count: u64,
-    #[serde(deserialize_with = "rounded")]
-    pub(crate) p50: u64,
-    #[serde(deserialize_with = "rounded")]
-    pub(crate) p99: u64,
-    #[serde(deserialize_with = "rounded")]
-    pub(crate) max: u64,
+    #[serde(default, deserialize_with = "rounded_option")]
+    pub(crate) p50: Option<u64>,
+    #[serde(default, deserialize_with = "rounded_option")]
+    pub(crate) p99: Option<u64>,
+    #[serde(default, deserialize_with = "rounded_option")]
+    pub(crate) max: Option<u64>,
     /// `None` if the line does not have this count, as with an earlier version of the library.
     #[serde(default, deserialize_with = "rounded_option")]
     pub(crate) timeouts: Option<u64>,

@@ -121,9 +121,9 @@ fn table(names: &[&str], rows: &[Vec<String>]) -> Markup {
 }
 
 fn time_cells(times: &Times) -> Vec<String> {
-    let time = |micros| match times.count {
-        0 => NO_VALUE.to_owned(),
-        _ => latency(Duration::from_micros(micros)),
+    let time = |micros| match micros {
+        Some(micros) if times.count > 0 => latency(Duration::from_micros(micros)),
+        _ => NO_VALUE.to_owned(),
     };
     vec![count(times.count), time(times.p50), time(times.p99), time(times.max)]
 }

@@ -95,7 +95,8 @@ impl Charts<'_> {
 
         Some(Picture {
             file: "latency.svg".to_owned(),
-            caption: "A dot is an operation, at the time of its request. Faults are shaded".to_owned(),
+            caption: "A dot covers operations with similar latencies and times of request. Faults are shaded"
+                .to_owned(),
             svg: chart.finish(),
         })
     }
@@ -118,7 +119,8 @@ impl Charts<'_> {
         let mut chart = self.empty_chart("operations per second", "", scale);
         for (colour, rates) in rates_by_colour {
             let steps = self.bounds.windows(2).zip(rates);
-            chart.line(steps.flat_map(|(interval, rate)| [(interval[0], rate), (interval[1], rate)]), colour);
+            let points = steps.flat_map(|(interval, rate)| [(interval[0], rate), (interval[1], rate)]);
+            chart.line(points, colour, colour == FAILED_COLOUR);
         }
 
         Picture {

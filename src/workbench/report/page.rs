@@ -13,7 +13,7 @@ use crate::workbench::checker::Quantiles;
 use crate::workbench::checker::stats::{Availability, Counts};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::text::format::{
-    brief, counted, millis, printable, rounded, significant, thousands, with_decimals,
+    counted, millis, printable, rounded, significant, thousands, with_decimals,
 };
 use crate::workbench::verdict::effects;
 use crate::workbench::workload::Picture;
@@ -215,9 +215,9 @@ fn messages(report: &Report<'_>, diagram: Option<&Picture>) -> Markup {
 
 #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
 fn messages_row(name: &str, traffic: Traffic, operations: usize) -> Vec<String> {
-    let sent = traffic.sent as f64;
-    let per_operation = sent / operations.max(1) as f64;
-    vec![name.to_owned(), brief(sent), brief(traffic.received as f64), with_decimals(per_operation, 2)]
+    let per_operation = traffic.sent as f64 / operations.max(1) as f64;
+    let [sent, received] = [traffic.sent, traffic.received].map(|count| rounded(count as f64));
+    vec![name.to_owned(), sent, received, with_decimals(per_operation, 2)]
 }
 
 fn settings(report: &Report<'_>) -> Markup {

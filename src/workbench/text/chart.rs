@@ -99,9 +99,15 @@ impl Chart {
         }
     }
 
-    pub(crate) fn line(&mut self, points: impl Iterator<Item = (Instant, f64)>, colour: &str) {
-        let line = self.shape("polyline", points);
-        line.with("fill", "none").with("stroke", colour).with("stroke-width", 2).empty();
+    /// Draws a line. An earlier one with the same values shows through a dashed line.
+    pub(crate) fn line(
+        &mut self,
+        points: impl Iterator<Item = (Instant, f64)>,
+        colour: &str,
+        is_dashed: bool,
+    ) {
+        let line = self.shape("polyline", points).with("fill", "none").with("stroke", colour);
+        line.with("stroke-width", 2).with("stroke-dasharray", if is_dashed { "5" } else { "none" }).empty();
     }
 
     /// Fills the area inside an outline.
@@ -147,7 +153,7 @@ impl Chart {
             for seconds in times.take_while(|seconds| seconds * 1e6 <= self.end + 0.5) {
                 let x = format!("{:.1}", float(LEFT) + float(WIDTH) * seconds * 1e6 / self.end);
                 svg.element("path").with("d", format_args!("M{x} {BOTTOM}v5")).with("stroke", FAINT).empty();
-                label(svg, x, BOTTOM + 22, FAINT, Anchor::Middle, &format!("{} s", rounded(seconds)));
+                label(svg, x, BOTTOM + 27, FAINT, Anchor::Middle, &format!("{} s", rounded(seconds)));
             }
         });
     }

@@ -41,7 +41,7 @@ fn the_page_shows_the_final_metrics() {
 fn a_node_in_any_language_can_print_metrics() {
     let statements = [
         "times = {'count': 0, 'p50': 1.5, 'p99': 0, 'max': 0, 'timeouts': 4321.0, 'errors': 0}",
-        "calls = {'all': times, 'by_peer': {'<b>': times}}",
+        "calls = {'all': times, 'by_peer': {'<b>': times, 'n9': {'count': 0, 'p50': None}}}",
         "line = {'node': message['dest'], 'service_us': {'all': times}, 'round_trip_us': calls}",
         "print(json.dumps(line), file=sys.stderr, flush=True)",
     ];
@@ -49,6 +49,7 @@ fn a_node_in_any_language_can_print_metrics() {
     run_in(&folder, &format!("{TEST} --bin ./node.py"), 0);
     let page = read(&folder, "index.html");
     assert!(page.contains("<th>n1 to &lt;b&gt;</th>") && page.contains("<td>4,321</td>"));
+    assert!(page.contains("<th>n1 to n9</th>"));
 }
 
 #[test]

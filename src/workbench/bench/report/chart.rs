@@ -12,7 +12,7 @@ use crate::workbench::text::chart::{AXES, COLOURS, PICTURE_WIDTH, Scale, float, 
 use crate::workbench::text::format::rounded;
 use crate::workbench::text::svg::{Anchor, FAINT, LINE, Svg, WHITE};
 
-pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver was the limit, so the node may be faster. Both axes are logarithmic.";
+pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver or the machine was the limit, so the node may be faster. Both axes are logarithmic.";
 
 const LEFT: usize = 132;
 const RIGHT: usize = 772;

@@ -149,7 +149,7 @@ impl<'a> Report<'a> {
     fn slowdowns(&self) -> Option<Section> {
         let (limit, first) = (self.max_slowdown?, self.outcome.as_ref().ok()?.first()?);
         Some(Section {
-            heading: format!("--max-slowdown {}", limit.percent),
+            heading: format!("with --max-slowdown {}", limit.percent),
             sentences: self
                 .comparisons
                 .iter()
