@@ -12,7 +12,7 @@ use crate::cli::job::task::{FIRST_SEED, SUITE};
 use crate::time::Duration;
 use crate::workbench::driver::cores;
 use crate::workbench::grade::BUILT_IN;
-use crate::workbench::report::runs::GRADES_PAGE;
+use crate::workbench::report::html::GRADES_PAGE;
 
 /// Maximum tests of a task.
 pub(super) const SEEDS_MAX: u64 = 1_000;

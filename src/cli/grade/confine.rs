@@ -11,7 +11,7 @@ use super::submission::Submission;
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::SUBMISSIONS;
 use crate::workbench::driver::confinement::{Confinement, GO_CACHE};
-use crate::workbench::report::runs::GRADES_PAGE;
+use crate::workbench::report::html::GRADES_PAGE;
 use crate::workbench::text::flag::UNCONFINED;
 use crate::workbench::text::format::with_path;
 

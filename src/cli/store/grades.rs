@@ -10,7 +10,7 @@ use percent_encoding::percent_decode_str;
 use super::folder::{SUBMISSIONS, replace_file};
 use crate::workbench::grade::page::{failure_links, without_removed};
 use crate::workbench::report::files::check_own_page;
-use crate::workbench::report::runs::GRADES_PAGE;
+use crate::workbench::report::html::GRADES_PAGE;
 use crate::workbench::text::format::with_path;
 
 pub(super) struct Grades {

@@ -1,5 +1,10 @@
 //! The workloads that a benchmark can measure.
 
+use std::ops::RangeInclusive;
+
+/// The allowed bytes of an echo request.
+pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
+
 /// The mix of requests for a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mix {

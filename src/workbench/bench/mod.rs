@@ -42,9 +42,8 @@ mod written;
 #[cfg(feature = "cli")]
 pub(crate) use self::{
     flamegraph::missing_symbols,
-    mix::Mix,
+    mix::{ECHO_SIZES, Mix},
     report::Report,
     settings::{Candidate, Load, Observer, Settings},
     slowdown::MaxSlowdown,
-    traffic::ECHO_SIZES,
 };

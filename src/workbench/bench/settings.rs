@@ -40,7 +40,7 @@ impl Settings {
         Self {
             mix: Mix::Echo,
             rpcs: vec![rpc],
-            echo_size: *super::traffic::ECHO_SIZES.start(),
+            echo_size: *super::mix::ECHO_SIZES.start(),
             neighbours: vec![Vec::new()],
             loads: Vec::new(),
             time_limit,

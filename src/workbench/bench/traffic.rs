@@ -5,7 +5,6 @@
 
 use std::io::Write as _;
 use std::iter;
-use std::ops::RangeInclusive;
 
 use fastrand::Rng;
 
@@ -16,9 +15,6 @@ use super::written::Written;
 use crate::json::text::excerpt;
 use crate::json::value::Value;
 use crate::workbench::workload::{Reply, Rpc};
-
-/// The allowed bytes of an echo request.
-pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
 
 /// Bytes of an echo request without its values, with its newline.
 const ECHO_FRAME: usize =
@@ -321,7 +317,7 @@ mod tests {
     #[test]
     fn requests_have_the_same_types_after_a_rewind() {
         let mut traffic = Traffic::of(Mix::Broadcast, 100);
-        let write = |traffic: &mut Traffic, numbers: RangeInclusive<u64>| -> Vec<_> {
+        let write = |traffic: &mut Traffic, numbers: std::ops::RangeInclusive<u64>| -> Vec<_> {
             numbers
                 .map(|number| traffic.write_fields(MsgId { number, digits: "" }, &mut Vec::new()).request)
                 .collect()

@@ -6,10 +6,12 @@
 
 use maud::{Markup, PreEscaped, html};
 
-use super::runs::GRADES_PAGE;
 use crate::time::Duration;
 use crate::workbench::text::format::{brief, millis, printable, printable_with_tabs};
 use crate::workbench::workload::Picture;
+
+/// The page of a store with the grades of a class.
+pub(crate) const GRADES_PAGE: &str = "grades.html";
 
 const STYLE: &str = include_str!("assets/page.css");
 

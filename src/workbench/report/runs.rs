@@ -10,7 +10,7 @@ use maud::{DOCTYPE, Markup, html};
 use super::files::check_own_page;
 use super::filter::{filtered, tags};
 use super::header::verdict_label;
-use super::html::{grades_link, head};
+use super::html::{GRADES_PAGE, grades_link, head};
 use super::outcome::{Outcome, RESULTS, Status};
 use super::store::finished_reports;
 use super::temporary;
@@ -19,9 +19,6 @@ use crate::workbench::text::format::{counted, printable, rounded, thousands, wit
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;
-
-/// The page of a store with the grades of a class.
-pub(crate) const GRADES_PAGE: &str = "grades.html";
 
 /// Maximum characters of a reason in the list.
 const REASON_MAX: usize = 240;
