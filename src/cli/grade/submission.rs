@@ -82,6 +82,7 @@ pub(super) fn is_interpreter<'a>(
 
     // An argument can be a command of a shell, a class path, or an option with its value.
     let parts = args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.split([' ', ':', '=', '*']));
+    let parts = parts.map(|part| part.strip_prefix("-m").unwrap_or(part));
     let mut words = args.iter().copied().chain(parts.chain(manifest).map(OsStr::new));
     words.any(|word| names_code(folder, word))
 }

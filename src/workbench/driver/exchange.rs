@@ -6,6 +6,8 @@
 //! goes on with the requests. A timer that awaits each call needs the responses, and any other timer does not stop at all.
 //! Links to services do not count, because a correct node can read many keys after each sleep.
 //!
+//! A node can also start a timer for each message, as in a ring with a token. Then all processes [mostly sleep](mostly_sleep).
+//!
 //! No call awaits a response to a response, so such a message counts as a request.
 
 use std::collections::BTreeMap;
@@ -13,6 +15,7 @@ use std::{io, mem};
 
 use serde::Deserialize;
 
+use super::load::{self, Load};
 use crate::json::text::excerpt;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, BodyHeader};
@@ -28,6 +31,10 @@ const BUSY_REQUESTS: usize = 20;
 
 /// Maximum messages on one link that a message of a timer explains.
 const CAUSED_MAX: usize = 20;
+
+/// Without timers, a node or the router is awake at all times. One of this many parts must show, because the times of a
+/// thread end with it.
+const AWAKE_DIVISOR: u32 = 4;
 
 /// Which of each other's messages the nodes get in a period.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,6 +127,25 @@ pub(super) fn find_endless(
         "after the test, n{node} sent n{dest} {count} messages in a second, such as {kind:?}, each caused by another one"
     );
     Ok(Some((node, evidence)))
+}
+
+/// Whether this thread and the nodes in these process groups sleep for most of some periods. `false` without `/proc`.
+pub(super) fn mostly_sleep(
+    groups: &[u32],
+    mut run_nodes: impl FnMut(Input, &mut Requests) -> io::Result<()>,
+) -> io::Result<bool> {
+    const MEASURED: u32 = 3;
+
+    let (nodes_before, own_before) = (load::of_groups(groups), load::of_this_thread());
+    for _ in 0..MEASURED {
+        run_nodes(Input::Delivered, &mut Requests::default())?;
+    }
+    let own = load::of_this_thread().since(own_before);
+    let nodes =
+        load::of_groups(groups).into_iter().zip(nodes_before).map(|(load, before)| load.since(before));
+
+    let awake: std::time::Duration = nodes.chain([own]).map(Load::awake).sum();
+    Ok(!awake.is_zero() && awake * AWAKE_DIVISOR < std::time::Duration::from(PERIOD) * MEASURED)
 }
 
 #[cfg(test)]

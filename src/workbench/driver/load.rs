@@ -32,6 +32,22 @@ impl Load {
     pub(super) fn is_starved(self, age: Duration) -> bool {
         Duration::from_nanos(self.waited) >= (age / 3).max(Duration::from_secs(1))
     }
+
+    /// The time in which it did not sleep.
+    pub(super) const fn awake(self) -> Duration {
+        Duration::from_nanos(self.ran + self.waited)
+    }
+
+    fn add_thread(&mut self, folder: &Path) {
+        let text = fs::read_to_string(folder.join("schedstat")).unwrap_or_default();
+        let mut times = text.split(' ').map(|time| time.parse().unwrap_or(0));
+        self.ran += times.next().unwrap_or(0);
+        self.waited += times.next().unwrap_or(0);
+
+        let state = stat_field::<char>(folder, 0);
+        self.is_runnable |= state == Some('R');
+        self.is_stopped |= state == Some('T');
+    }
 }
 
 /// Returns the loads of these process groups, in the same order. Without `/proc`, all loads are 0.
@@ -39,17 +55,16 @@ pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
     let mut loads = vec![Load::default(); groups.len()];
     for (index, path) in members(groups) {
         for thread in fs::read_dir(path.join("task")).into_iter().flatten().flatten() {
-            let text = fs::read_to_string(thread.path().join("schedstat")).unwrap_or_default();
-            let mut times = text.split(' ').map(|time| time.parse().unwrap_or(0));
-            loads[index].ran += times.next().unwrap_or(0);
-            loads[index].waited += times.next().unwrap_or(0);
-
-            let state = stat_field::<char>(&thread.path(), 0);
-            loads[index].is_runnable |= state == Some('R');
-            loads[index].is_stopped |= state == Some('T');
+            loads[index].add_thread(&thread.path());
         }
     }
     loads
+}
+
+pub(super) fn of_this_thread() -> Load {
+    let mut load = Load::default();
+    load.add_thread(Path::new("/proc/thread-self"));
+    load
 }
 
 /// The processes of these groups: the index of its group and the folder in `/proc` of each one.

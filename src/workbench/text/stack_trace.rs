@@ -70,7 +70,8 @@ pub(crate) fn names_error(line: &str) -> bool {
     }
 
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    let is_exception = name.ends_with("Error") || name.ends_with("Exception");
+    let is_variable = name.starts_with(char::is_lowercase) && !name.contains('.');
+    let is_exception = !is_variable && (name.ends_with("Error") || name.ends_with("Exception"));
     let is_rust =
         line.starts_with("thread '") && (line.contains(" panicked at ") || line.contains(" overflowed "));
     // Ruby: node.rb:7:in `add': undefined method `+' for nil (NoMethodError)

@@ -159,7 +159,7 @@ impl GapKind {
             }
             Self::WrongRefusal => "refuse a request only after reading the latest value of its key",
             Self::Exception => {
-                "fix the cause of the exception; if the node expects it, log it without a stack trace"
+                "fix the cause of the exception; if the node expects it, log only its text, without its type or trace"
             }
             _ => return None,
         })

@@ -256,10 +256,11 @@ fn classify(line: &str, exception: Option<ExceptionType<'_>>, has_trace: bool) -
     })
 }
 
-/// Returns `None` if a fault causes the type of an exception by itself, or if the line can be a plain sentence.
+/// Returns `None` if a fault causes an exception by itself, as with a timeout, or if the line can be a plain sentence.
 fn origin(line: &str, kind: ExceptionType<'_>, has_trace: bool) -> Option<Origin> {
     let is_sentence = ["Error:", "Error ", "Exception "].iter().any(|start| line.starts_with(start));
-    if kind.is_interruption() || (is_sentence && !has_trace && !kind.is_programming_error()) {
+    let is_harmless = (is_sentence && !has_trace) || error_code(line) == Some(ErrorCode::TIMEOUT);
+    if kind.is_interruption() || (is_harmless && !kind.is_programming_error()) {
         return None;
     }
     let mistake = if kind.is_about_key() { Origin::ProgramOrKey } else { Origin::Program };
@@ -391,6 +392,8 @@ mod tests {
             ("Error: error 13", None),
             ("Exception while calling n1", None),
             ("TimeoutError: no", None),
+            ("Error: error 0: no response from n1\n    at f (/a.js:1:2)", None),
+            ("TypeError: error 0: no\n    at f (/a.js:1:2)", Some(Origin::Program)),
             (&wrapped("java.util.concurrent.TimeoutException"), None),
             (&wrapped("java.lang.NullPointerException"), Some(Origin::Program)),
             (
@@ -447,6 +450,7 @@ mod tests {
             ("  File \"a.py\", line 1, in f\nbecame leader", None),
             ("Trace: became leader\n    at f (/a.js:1:2)", None),
             ("ERRORS: 0", None),
+            ("lastError: null", None),
             ("error count: 0", None),
             (r#"received {"text": "an ERROR here"}"#, None),
             ("state! level=error", None),

@@ -136,9 +136,13 @@ fn only_an_interpreter_for_a_file_of_the_submission_is_taken_from_the_path() {
     symlink(interpreter().unwrap(), installed.join("snake")).unwrap();
     let path = format!("{}:{}", installed.display(), env::var("PATH").unwrap());
 
-    for (bin, points_of_ann) in
-        [("node.py", 1), ("node.py -- notes", 1), ("solution", 0), ("snake -- -S -m node", 1)]
-    {
+    for (bin, points_of_ann) in [
+        ("node.py", 1),
+        ("node.py -- notes", 1),
+        ("solution", 0),
+        ("snake -- -S -m node", 1),
+        ("snake -- -mnode", 1),
+    ] {
         let mut command = messenger(&[]);
         command.env("PATH", &path);
         let output = grade(command, root, &format!("--sim --bin {bin}"));

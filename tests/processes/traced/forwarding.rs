@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::evidence::results;
 use super::gaps::stdout;
-use crate::support::{installed, messenger, numbered_folder, python, run_text};
+use crate::support::{Need, installed, lacks, messenger, numbered_folder, python, run_text};
 
 const ENDLESS: &str = "nodes send without end";
 const ADVICE: &str = "forward a value only if it is new";
@@ -99,6 +99,18 @@ for number, line in enumerate(sys.stdin):
     if kind == 'echo': send('n0', type='hello', msg_id=2 * number + 1)
 ";
 
+/// Passes a token to the other node, 2 ms after it has arrived.
+const TOKEN: &str = "
+import json, sys, time
+for line in sys.stdin:
+    message = json.loads(line)
+    me, body, kind = message['dest'], message['body'], message['body']['type']
+    def send(dest, **body): print(json.dumps(dict(src=me, dest=dest, body=body)), flush=True)
+    if kind == 'token': time.sleep(0.002)
+    else: send(message['src'], type=kind + '_ok', in_reply_to=body['msg_id'], echo=body.get('echo'))
+    if kind == 'token' or body.get('node_id') == 'n1': send('n1' if me == 'n0' else 'n0', type='token')
+";
+
 const SHORT: &str = "-w broadcast --node-count 3 --time-limit 1 --rate 6 --sim --bin ./ring.py";
 
 /// Returns the output of a test in real time. A busy machine can stop a loop for a whole period of the experiment.
@@ -148,6 +160,20 @@ fn in_real_time_a_ring_is_a_gap_and_a_fast_timer_is_none() {
 
     let output = first_endless(root, &format!("{test} known"));
     assert!(output.contains(ADVICE) && !output.contains("Everything looks good"), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn in_real_time_a_token_that_waits_at_each_node_is_no_gap() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), TOKEN).filter(|()| !lacks(Need::Proc)) else { return };
+    // On a busy machine, the waits for a processor can hide the sleeps.
+    let test = ["test", "-w", "echo", "--node-count", "2", "--time-limit", "1", "--bin", "./node.py"];
+    assert!((0..5).any(|_| {
+        let mut command = messenger(&test);
+        command.current_dir(root);
+        run_text(command, b"").0 == Some(0)
+    }));
 }
 
 #[test]
