@@ -57,7 +57,9 @@ pub(crate) struct LoadFigures {
     pub latency_nanos: Histogram<u64>,
 }
 
-/// The work of a cluster for each operation of any client. The figures are medians over the rounds.
+/// The work of a cluster for each operation of any client.
+///
+/// The figures are means over the rounds. Each round can have another leader, whose work a median would hide.
 #[derive(Serialize)]
 pub(crate) struct ClusterFigures {
     /// Messages between nodes.
@@ -185,21 +187,22 @@ impl LoadFigures {
 impl ClusterFigures {
     fn new(measurement: &Measurement) -> Option<Self> {
         let rounds = || measurement.rounds.iter();
-        let median = |values: Vec<f64>| Spread::new(values).median;
+        #[expect(clippy::cast_precision_loss, reason = "there are few rounds")]
+        let mean = |values: Vec<f64>| values.iter().sum::<f64>() / values.len() as f64;
         let node = |node: usize| {
             let cpu = rounds().map(|round| Some(round.micros_per_response(*round.node_cpu.get(node)?)));
             NodeFigures {
                 node: format!("n{node}"),
-                messages_per_operation: median(
+                messages_per_operation: mean(
                     rounds().map(|round| round.per_response(round.sent[node])).collect(),
                 ),
-                cpu_us_per_operation: cpu.collect::<Option<_>>().map(median),
+                cpu_us_per_operation: cpu.collect::<Option<_>>().map(mean),
             }
         };
 
         let node_count = measurement.rounds[0].sent.len();
         (node_count > 0).then(|| Self {
-            messages_per_operation: median(
+            messages_per_operation: mean(
                 rounds().map(|round| round.per_response(round.sent.iter().sum())).collect(),
             ),
             nodes: (0..node_count).map(node).collect(),
