@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize, Serializer};
+use smol_str::SmolStr;
 
 use super::registers::Command;
 use crate::nodes::batch::batch_len;
@@ -23,7 +24,7 @@ pub(super) struct Entry(Arc<Proposal>);
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Proposal {
     pub(super) term: Term,
-    pub(super) client: String,
+    pub(super) client: SmolStr,
     pub(super) msg_id: u64,
     /// `None` in the first entry of each leader.
     pub(super) command: Option<Command>,
@@ -32,7 +33,7 @@ pub(super) struct Proposal {
 impl Entry {
     #[inline]
     pub(super) fn no_op(term: Term) -> Self {
-        Proposal { term, client: String::new(), msg_id: 0, command: None }.into()
+        Proposal { term, client: SmolStr::default(), msg_id: 0, command: None }.into()
     }
 }
 

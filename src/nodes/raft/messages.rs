@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 use super::log::{Entry, Index, Log, Term};
 use super::registers::{Command, Registers, Response};
@@ -61,7 +62,7 @@ pub(super) enum Message {
     },
     /// A client's request for the leader, and the time until the client times out.
     Forward {
-        client: String,
+        client: SmolStr,
         client_msg_id: u64,
         within_us: u64,
         command: Command,
@@ -86,7 +87,7 @@ pub(super) enum Output {
 /// The request of a client, and the time at which the client times out.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
-    pub(super) id: String,
+    pub(super) id: SmolStr,
     pub(super) msg_id: u64,
     pub(super) deadline: Instant,
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::value::OwnedValue;
+use super::value::SharedValue;
 use crate::nodes::batch::{batch_len, into_batches};
 use crate::nodes::depth::check_depth;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -14,16 +14,16 @@ use crate::wire::error::{ErrorCode, RpcError};
 #[serde(rename_all = "snake_case")]
 pub(super) enum Command {
     Read {
-        key: OwnedValue,
+        key: SharedValue,
     },
     Write {
-        key: OwnedValue,
-        value: OwnedValue,
+        key: SharedValue,
+        value: SharedValue,
     },
     Cas {
-        key: OwnedValue,
-        from: OwnedValue,
-        to: OwnedValue,
+        key: SharedValue,
+        from: SharedValue,
+        to: SharedValue,
         #[serde(default)]
         create_if_not_exists: bool,
     },
@@ -43,7 +43,7 @@ impl Command {
 
     /// The bytes of its key and values.
     #[inline]
-    pub(super) const fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Read { key } => key.raw().len(),
             Self::Write { key, value } => key.raw().len() + value.raw().len(),
@@ -55,7 +55,7 @@ impl Command {
 /// The result of a command.
 #[derive(Debug)]
 pub(super) enum Response {
-    Read(OwnedValue),
+    Read(SharedValue),
     Written,
     Swapped,
 }
@@ -67,7 +67,7 @@ const CLIENTS_MAX: usize = 10_000;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Registers {
     /// The values by the JSON text of their keys.
-    values: BTreeMap<String, OwnedValue>,
+    values: BTreeMap<String, SharedValue>,
     /// The `msg_id` of each client's last applied command. A client has one request at a time.
     applied: BTreeMap<String, u64>,
     /// The clients in the order of their first command.
@@ -130,7 +130,7 @@ impl Registers {
     }
 
     #[inline]
-    fn set(&mut self, key: &OwnedValue, value: &OwnedValue) {
+    fn set(&mut self, key: &SharedValue, value: &SharedValue) {
         match self.values.get_mut(key.raw()) {
             Some(old) => *old = value.clone(),
             None => drop(self.values.insert(key.raw().to_owned(), value.clone())),
@@ -145,12 +145,12 @@ impl Registers {
 
     /// Returns copies with a part of the values each, which fit in a message. The first part has the clients.
     pub(super) fn parts(&self) -> Vec<Self> {
-        let bytes = |(key, value): &(&String, &OwnedValue)| key.len() + value.raw().len();
+        let bytes = |(key, value): &(&String, &SharedValue)| key.len() + value.raw().len();
         if batch_len(self.values.iter().map(|register| bytes(&register))) == self.values.len() {
             return vec![self.clone()];
         }
 
-        let part = |batch: Vec<(&String, &OwnedValue)>| Self {
+        let part = |batch: Vec<(&String, &SharedValue)>| Self {
             values: batch.into_iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
             ..Self::default()
         };
@@ -170,7 +170,7 @@ impl Registers {
     }
 
     #[inline]
-    pub(super) fn read(&self, key: &OwnedValue) -> Result<Response, RpcError> {
+    pub(super) fn read(&self, key: &SharedValue) -> Result<Response, RpcError> {
         match self.values.get(key.raw()) {
             Some(value) => Ok(Response::Read(value.clone())),
             None => Err(no_key(key)),
@@ -179,6 +179,6 @@ impl Registers {
 }
 
 #[inline]
-fn no_key(key: &OwnedValue) -> RpcError {
+fn no_key(key: &SharedValue) -> RpcError {
     RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, format!("there is no key {}", key.raw()))
 }

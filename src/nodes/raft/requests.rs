@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::BuildHasher as _;
 
 use foldhash::quality::FixedState;
+use smol_str::SmolStr;
 
 use super::messages::Client;
 use super::registers::Command;
@@ -14,7 +15,7 @@ const CLIENTS_MAX: usize = 10_000;
 
 /// The requests that a leader has received in its term, by client.
 #[derive(Debug, Default)]
-pub(super) struct Requests(BTreeMap<String, VecDeque<Received>>);
+pub(super) struct Requests(BTreeMap<SmolStr, VecDeque<Received>>);
 
 /// A client's last request, or an earlier one before its deadline. Their ids ascend.
 #[derive(Debug)]

@@ -21,7 +21,7 @@ use super::log::{Entry, Index, Log, Proposal, Term};
 use super::messages::{Client, Message, Output, Record};
 use super::registers::{Command, Registers, Response};
 use super::requests::{Arrival, Requests};
-use crate::json::value::OwnedValue;
+use super::value::SharedValue;
 use crate::nodes::record::{read_record, to_json};
 use crate::store::BadRecord;
 use crate::time::{Duration, Instant};
@@ -125,7 +125,7 @@ pub(super) struct Follower {
 #[derive(Debug)]
 struct Read {
     client: Client,
-    key: OwnedValue,
+    key: SharedValue,
     /// The read must see all entries up to this index.
     index: Index,
     /// The first round that proves that the leader still led when the read arrived.
