@@ -60,7 +60,7 @@ pub(crate) struct BenchArgs {
     /// Time for all loads and rounds of one program
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = positive_seconds)]
     time_limit: Duration,
-    /// Number of turns of each program, each with new processes [default: 1; with --against 20, for a cluster 10, and for the default loads 5]
+    /// Number of turns of each program, each with new processes [default: 1; with --against 20, with --max-slowdown 50, for a cluster 10, and for the default loads 5]
     #[arg(long, value_name = "COUNT", value_parser = whole_number::<u32>(1..=1000))]
     rounds: Option<u32>,
     /// Time after which the response to the oldest pending request is missing, and a busy cluster has a backlog
@@ -130,6 +130,8 @@ impl BenchArgs {
             (0, _) => 1,
             // Seven loads share each turn.
             _ if loads.is_empty() => 5,
+            // The noise of a round hardly depends on its length, so only more rounds narrow the interval.
+            (_, 1) if self.max_slowdown.is_some() => 50,
             (_, 1) => 20,
             _ => 10,
         };
