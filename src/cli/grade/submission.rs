@@ -82,7 +82,6 @@ pub(super) fn is_interpreter<'a>(
 
     // An argument can be a command of a shell, a class path, or an option with its value.
     let parts = args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.split([' ', ':', '=', '*']));
-    let parts = parts.map(|part| part.strip_prefix("-m").unwrap_or(part));
     let mut words = args.iter().copied().chain(parts.chain(manifest).map(OsStr::new));
     words.any(|word| names_code(folder, word))
 }
@@ -94,9 +93,9 @@ fn names_code(folder: &Path, word: &OsStr) -> bool {
     !word.is_empty() && paths_of(word).any(|path| is_inside(&path) && has_files(folder.join(path)))
 }
 
-/// Returns the paths that a word can name: itself, or those of a module.
+/// Returns the paths that a word can name: itself, or those of a module, as in `app.main` or Python's `-mapp`.
 fn paths_of(word: &OsStr) -> impl Iterator<Item = PathBuf> {
-    let module = word.to_string_lossy().replace('.', "/");
+    let module = word.to_string_lossy().trim_start_matches("-m").replace('.', "/");
     let modules = ["py", "class", "js"].map(|extension| PathBuf::from(format!("{module}.{extension}")));
     modules.into_iter().chain([word.into(), module.into()])
 }
