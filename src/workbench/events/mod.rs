@@ -37,7 +37,11 @@ pub(crate) fn events(world: &World) -> Vec<Event<'_>> {
         kind: EventKind::Note { node: Some(failure.node), text: &failure.reason },
     });
     let entries = world.journal().entries();
-    let mut list = List { unread: vec![Vec::new(); world.settings().node_numbers().end], ..List::default() };
+    let mut list = List {
+        events: Vec::with_capacity(world.journal().events.count() + usize::from(failure.is_some())),
+        unread: vec![Vec::new(); world.settings().node_numbers().end],
+        ..List::default()
+    };
     for event in world.journal().events.iter().chain(failure) {
         list.advance(event.at);
         match event.kind {

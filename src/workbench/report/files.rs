@@ -6,6 +6,8 @@ use std::path::Path;
 
 use crate::workbench::text::format::with_path;
 
+pub(super) const BUFFER_BYTES: usize = 64 << 10;
+
 /// Writes files with these names and texts. If a file fails, writes the others and returns the first error.
 pub(crate) fn write_texts<'a>(
     folder: &Path,
@@ -47,6 +49,6 @@ pub(super) fn write_buffered(
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
     let file = File::create(path).map_err(with_path(path))?;
-    let mut file = BufWriter::with_capacity(64 << 10, file);
+    let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
     write(&mut file).and_then(|()| file.flush()).map_err(with_path(path))
 }

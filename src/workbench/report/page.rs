@@ -1,6 +1,6 @@
 //! The page of a test: one file that loads no other scripts or styles.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, Render, html};
 
 use super::finished::Report;
 use super::header::{header, leads_with_picture, verdict_label};
@@ -40,8 +40,8 @@ pub(super) fn page(
     let (leading, others) =
         pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
 
+    let timeline = timeline::section(report, &outcome.calls, others);
     let mut sections = vec![
-        ("Timeline", timeline::section(report, &outcome.calls, others)),
         ("Operations", operations(report)),
         ("Findings", findings(report)),
         ("Over time", over_time(&pictures.over_time)),
@@ -55,7 +55,9 @@ pub(super) fn page(
             ("Files", files(report.world, logs)),
         ]);
     }
-    document(outcome, place, timeline::STYLE, &header(report, outcome, leading.first()), sections)
+    let timeline = timeline.iter().map(|timeline| ("Timeline", timeline as &dyn Render));
+    let sections: Vec<_> = timeline.chain(with_content(&sections)).collect();
+    document(outcome, place, timeline::STYLE, &header(report, outcome, leading.first()), &sections)
 }
 
 /// Returns the page of a report without recordings. `command` writes the full report.
@@ -66,14 +68,20 @@ pub(super) fn short_page(report: &Report<'_>, outcome: &Outcome, logs: &[String]
         pre { (printable(command)) }
     };
     let files = [("results.json", "these results as JSON"), ("plan.json", "the plan that repeats this test")];
-    let sections = vec![
+    let sections = [
         ("Full report", full),
         ("Operations", operations(report)),
         ("Findings", findings(report)),
         ("Settings", settings(report)),
         ("Files", file_list(&files, logs)),
     ];
-    document(outcome, Place::Store, "", &header(report, outcome, None), sections)
+    let sections: Vec<_> = with_content(&sections).collect();
+    document(outcome, Place::Store, "", &header(report, outcome, None), &sections)
+}
+
+/// Returns the sections that are not empty.
+fn with_content<'a>(sections: &'a [(&str, Markup)]) -> impl Iterator<Item = (&'a str, &'a dyn Render)> {
+    sections.iter().filter(|(_, content)| !content.0.is_empty()).map(|(name, content)| (*name, content as _))
 }
 
 fn document(
@@ -81,12 +89,11 @@ fn document(
     place: Place,
     style: &'static str,
     header: &Markup,
-    mut sections: Vec<(&str, Markup)>,
+    sections: &[(&str, &dyn Render)],
 ) -> String {
     let workload = &outcome.workload.name;
     let (class, verdict) = verdict_label(outcome);
     let submission = outcome.submission.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
-    sections.retain(|(_, content)| !content.0.is_empty());
     let id = |name: &str| format!("section-{}", name.to_lowercase().replace(' ', "-"));
 
     let page = html! {
@@ -97,10 +104,10 @@ fn document(
                 main class=(class) {
                     nav {
                         @if place == Place::Store { (list_link(workload, outcome.submission.is_some())) }
-                        @for (name, _) in &sections { a href={ "#" (id(name)) } { (name) } }
+                        @for (name, _) in sections { a href={ "#" (id(name)) } { (name) } }
                     }
                     (header)
-                    @for (name, content) in &sections { div id=(id(name)) { (content) } }
+                    @for (name, content) in sections { div id=(id(name)) { (content) } }
                     (version_note())
                 }
             }

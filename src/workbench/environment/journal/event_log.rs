@@ -202,6 +202,12 @@ impl EventLog {
         })
     }
 
+    /// Returns the number of events in [`iter`](Self::iter).
+    pub(crate) fn count(&self) -> usize {
+        let last_lines: usize = self.by_node.values().map(|node| node.last_lines.len()).sum();
+        self.events.len() + self.texts.len() + last_lines
+    }
+
     /// Returns all events in the order in which they were recorded.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Event<'_>> {
         let last_lines = self.by_node.values().flat_map(|node| &node.last_lines);

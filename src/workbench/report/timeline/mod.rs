@@ -1,13 +1,15 @@
 //! The timeline of the page and its lists of events and operations: their controls, their data, and their script.
 
 mod data;
+mod data_script;
 mod events;
 mod lanes;
 mod opening;
 mod states;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, Render, html};
 
+use self::data_script::{DataScript, write_lines};
 use self::lanes::Lanes;
 use super::finished::Report;
 use super::html::figure;
@@ -60,11 +62,30 @@ const CANVAS_LABEL: &str = "The operations of each client, and the messages and 
 
 /// The lanes, the list of events, further pictures of what the checker found, and the list of operations.
 ///
-/// There is no section if there were no operations and no messages.
-pub(super) fn section(report: &Report<'_>, calls: &[Calls], found: &[Picture]) -> Markup {
+/// Its data can have many megabytes, so it is copied only into the page. `html!` would copy it once more.
+pub(super) struct Section {
+    panes: Markup,
+    data: [DataScript; 6],
+    lists: Markup,
+}
+
+impl Render for Section {
+    fn render_to(&self, page: &mut String) {
+        page.push_str(r#"<section id="timeline">"#);
+        self.panes.render_to(page);
+        for script in &self.data {
+            script.render_to(page);
+        }
+        self.lists.render_to(page);
+        page.push_str("</section>");
+    }
+}
+
+/// Returns the section, unless there were no operations and no messages.
+pub(super) fn section(report: &Report<'_>, calls: &[Calls], found: &[Picture]) -> Option<Section> {
     let world = report.world;
     if world.history().is_empty() && world.journal().entries().is_empty() {
-        return Markup::default();
+        return None;
     }
 
     let mut events = events(world);
@@ -73,41 +94,48 @@ pub(super) fn section(report: &Report<'_>, calls: &[Calls], found: &[Picture]) -
     if world.history().len() > data::OPERATIONS_MAX {
         events.retain(events::is_listed);
     }
+    let data = [
+        DataScript::json("timeline-data", data::overview(report, calls, &lanes)),
+        DataScript::lines("timeline-operations", |out| data::write_operations(world, &lanes, out)),
+        DataScript::lines("timeline-messages", |out| data::write_messages(world, out)),
+        DataScript::lines("timeline-events", |out| events::write_rows(&events, out)),
+        DataScript::lines("timeline-texts", |out| write_lines(events::texts(&events), out)),
+        DataScript::lines("timeline-states", |out| states::write_changes(&events, world, out)),
+    ];
+    Some(Section { panes: panes(), data, lists: lists(found) })
+}
+
+fn panes() -> Markup {
+    html! {
+        h2 { "What happened" }
+        noscript { p { "The timeline needs JavaScript. The files below have the same data." } }
+        div #timeline-panes {
+            (canvas())
+            (event_list())
+            div #timeline-detail aria-live="polite" {}
+        }
+    }
+}
+
+fn lists(found: &[Picture]) -> Markup {
     let (visible, folded) = found.split_at(found.len().min(PICTURES_MAX));
     html! {
-        section #timeline {
-            h2 { "What happened" }
-            noscript { p { "The timeline needs JavaScript. The files below have the same data." } }
-            div #timeline-panes {
-                (canvas())
-                (event_list())
-                div #timeline-detail aria-live="polite" {}
-            }
-
-            script #timeline-data type="application/json" { (json_lines(|out| write_lines([data::overview(report, calls, &lanes)], out))) }
-            script #timeline-operations type="text/plain" { (json_lines(|out| data::write_operations(world, &lanes, out))) }
-            script #timeline-messages type="text/plain" { (json_lines(|out| data::write_messages(world, out))) }
-            script #timeline-events type="text/plain" { (json_lines(|out| events::write_rows(&events, out))) }
-            script #timeline-texts type="text/plain" { (json_lines(|out| write_lines(events::texts(&events), out))) }
-            script #timeline-states type="text/plain" { (json_lines(|out| states::write_changes(&events, world, out))) }
-
-            @if !visible.is_empty() {
-                h2 { "Pictures of the checker" }
-            }
-            @for picture in visible {
-                (figure(picture))
-            }
-            @if !folded.is_empty() {
-                details {
-                    summary { (counted(folded.len(), "more picture")) }
-                    @for picture in folded {
-                        (figure(picture))
-                    }
+        @if !visible.is_empty() {
+            h2 { "Pictures of the checker" }
+        }
+        @for picture in visible {
+            (figure(picture))
+        }
+        @if !folded.is_empty() {
+            details {
+                summary { (counted(folded.len(), "more picture")) }
+                @for picture in folded {
+                    (figure(picture))
                 }
             }
-            (operation_list())
-            script { (SCRIPT) }
         }
+        (operation_list())
+        script { (SCRIPT) }
     }
 }
 
@@ -184,42 +212,5 @@ fn operation_list() -> Markup {
                 tbody #timeline-list {}
             }
         }
-    }
-}
-
-/// Returns the JSON values that `write` appends, one per line, as the content of a `script` element.
-///
-/// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON. So does
-/// the end of `]]>`, which XML forbids. A carriage return occurs only between tokens, and would end the line.
-fn json_lines(write: impl FnOnce(&mut Vec<u8>)) -> Markup {
-    let mut content = vec![b'\n'];
-    write(&mut content);
-    let mut content = String::from_utf8(content).unwrap_or_default();
-
-    if memchr::memchr3(b'&', b'<', b'\r', content.as_bytes()).is_some() {
-        content = content.replace('&', "\\u0026").replace('<', "\\u003c").replace('\r', " ");
-    }
-    if memchr::memmem::find(content.as_bytes(), b"]]>").is_some() {
-        content = content.replace("]]>", "]]\\u003e");
-    }
-    PreEscaped(content)
-}
-
-fn write_lines(lines: impl IntoIterator<Item = String>, out: &mut Vec<u8>) {
-    for line in lines {
-        out.extend_from_slice(line.as_bytes());
-        out.push(b'\n');
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn json_cannot_end_its_script_element() {
-        let content =
-            json_lines(|out| write_lines([r#"["</script>&]]>"]"#.to_owned(), "\r1".to_owned()], out));
-        assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026]]\\u003e\"]\n 1\n");
     }
 }
