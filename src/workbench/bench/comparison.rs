@@ -18,6 +18,9 @@ const QUANTILE: f64 = 0.975;
 /// The shares of errors of equal programs differ by less than this.
 const ERROR_SHARE_MARGIN: f64 = 0.05;
 
+/// A long round differs if its ratio is beyond those of all short rounds by this factor.
+const LONG_ROUND_MARGIN: f64 = 1.1;
+
 /// The figures of a program under one load, divided by those of the first program.
 #[derive(Serialize)]
 pub(super) struct Comparison {
@@ -31,6 +34,9 @@ pub(super) struct Comparison {
     pub median_latency: Option<Ratio>,
     /// Whether one of the two clusters was stopped before it was quiet.
     pub backlog: bool,
+    /// The ratio of the CPU times in the long round, if it differs from the short rounds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub long_round_cpu_ratio: Option<f64>,
     /// Whether the first program had clearly more errors, which can be cheaper than successes.
     #[serde(skip)]
     pub has_more_errors: bool,
@@ -65,12 +71,16 @@ impl Comparison {
                 pairs.map(|(round, base)| Some(figure(round)? / figure(base)?)).collect::<Option<_>>()?,
             )
         };
+        let cpu = ratio(Round::cpu_micros);
+        let long_round = figures.long_round_cpu_us.zip(base.long_round_cpu_us).map(|(own, base)| own / base);
         Self {
             program: program.to_owned(),
             load: figures.load,
             rounds: figures.rounds.len(),
             messages_per_second: ratio(|round| Some(round.throughput())),
-            cpu_us_per_message: ratio(Round::cpu_micros),
+            long_round_cpu_ratio: long_round
+                .filter(|&long| cpu.as_ref().is_some_and(|cpu| cpu.excludes(long))),
+            cpu_us_per_message: cpu,
             median_latency: ratio(|round| Some(round.median_latency.as_secs_f64()))
                 .filter(|_| figures.load != Load::Flood),
             backlog: figures.has_backlog() || base.has_backlog(),
@@ -87,23 +97,32 @@ impl Comparison {
         ];
         let sentence = |(ratio, name): (&Option<Ratio>, String)| {
             let ratio = ratio.as_ref()?;
-            let start =
-                format!("{}: {} has {} × the {name}", self.load, self.program, significant(ratio.mean));
+            let start = format!("{}: {} has {} × the {name}", self.load, self.program, factor(ratio.mean));
             let Some([low, high]) = ratio.interval else {
                 return Some(format!("{start} (an interval needs two rounds or more)"));
             };
             let end = if (low..=high).contains(&1.0) { ": no difference was measured" } else { "" };
             let rounds = counted(self.rounds, "round");
-            Some(format!(
-                "{start} (95 % interval: {} to {}, {rounds}){end}",
-                significant(low),
-                significant(high)
-            ))
+            Some(format!("{start} (95 % interval: {} to {}, {rounds}){end}", factor(low), factor(high)))
         };
         let caveat =
             self.backlog.then(|| format!("{}: a backlog remained, so these ratios can mislead", self.load));
-        ratios.into_iter().filter_map(sentence).chain(caveat).collect()
+        let long_round = self.long_round_cpu_ratio.map(|ratio| {
+            format!(
+                "{}: in one longer round, {} has {} × the CPU/{unit}, so the short rounds can mislead; use fewer --rounds, or \
+                 a longer --time-limit",
+                self.load,
+                self.program,
+                factor(ratio)
+            )
+        });
+        ratios.into_iter().filter_map(sentence).chain(caveat).chain(long_round).collect()
     }
+}
+
+/// Formats a ratio. One near 1 needs more digits to show its side.
+fn factor(ratio: f64) -> String {
+    if (ratio - 1.0).abs() < 0.01 { format!("{ratio:.4}") } else { significant(ratio) }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
@@ -125,6 +144,13 @@ impl Ratio {
             [(mean - margin).exp(), (mean + margin).exp()]
         });
         Some(Self { mean: mean.exp(), interval, rounds })
+    }
+
+    /// Whether another ratio is clearly above or below those of all rounds.
+    fn excludes(&self, other: f64) -> bool {
+        let is_above = self.rounds.iter().all(|round| other > round * LONG_ROUND_MARGIN);
+        let is_below = self.rounds.iter().all(|round| other < round / LONG_ROUND_MARGIN);
+        other.is_normal() && (is_above || is_below)
     }
 }
 

@@ -52,6 +52,9 @@ pub(crate) struct LoadFigures {
     #[cfg(feature = "cli")]
     #[serde(skip)]
     pub rounds: Vec<Round>,
+    /// The CPU time per message in one further round that is longer, in microseconds.
+    #[serde(skip)]
+    pub long_round_cpu_us: Option<f64>,
     #[cfg(feature = "cli")]
     #[serde(skip)]
     pub latency_nanos: Histogram<u64>,
@@ -174,6 +177,7 @@ impl LoadFigures {
             cluster: ClusterFigures::new(measurement),
             #[cfg(feature = "cli")]
             rounds: measurement.rounds.clone(),
+            long_round_cpu_us: None,
             #[cfg(feature = "cli")]
             latency_nanos: measurement.latency_nanos.clone(),
         }

@@ -17,6 +17,7 @@ use crate::store::IN_MEMORY;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
 use crate::wire::reader::{Read, Reader};
+use crate::workbench::driver::load;
 use crate::workbench::driver::program::Program;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::stderr_log::StderrLog;
@@ -91,6 +92,11 @@ impl<'a> Process<'a> {
     /// The usage of the processes that [`usage`](Self::usage) has found. A search of all processes would delay a load.
     pub(super) fn known_usage(&self) -> Option<Usage> {
         Usage::of_processes(self.pids.iter().copied())
+    }
+
+    /// Whether a thread of those processes runs or waits for a processor.
+    pub(super) fn is_runnable(&self) -> bool {
+        self.pids.iter().any(|pid| load::is_runnable(pid.as_raw_pid()))
     }
 
     /// Reads what is in the pipe of stderr. Returns the number of lines that the node has written to it.

@@ -6,7 +6,7 @@ use std::{fs, io};
 use super::error::{Error, Failure, NodeError};
 use super::figures::ProgramFigures;
 use super::flamegraph::Profiler;
-use super::measurement::Measurement;
+use super::measurement::{Measurement, Round};
 use super::process::{self, Process};
 use super::session::Session;
 use super::settings::{Candidate, Load, Observer, Settings};
@@ -18,6 +18,12 @@ const LOG_MAX: u64 = 1 << 20;
 
 /// Time after the last response of a turn in which a duplicate is still detected.
 const LINGER_TIME: Duration = Duration::from_millis(50);
+
+/// After this many rounds of a comparison, a long round follows. It shows work that a process starts late, as on a timer.
+const SHORT_ROUNDS_MIN: u32 = 10;
+
+/// The time limit, divided by the length of that round.
+const LONG_ROUND_DIVISOR: u32 = 3;
 
 /// The default rates, as fractions of the [`rate_limit`].
 const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
@@ -44,19 +50,30 @@ pub(super) fn run(
     loop {
         for _ in 0..settings.rounds {
             for &index in &order {
-                match runners[index].take_turn() {
-                    Ok(()) => {}
-                    Err(Error::Node(node, error)) => return Ok(Err(runners[index].failure(node, &error))),
-                    Err(Error::Io(error)) => return Err(error),
+                if let Some(failure) = runners[index].try_turn(settings.time_limit / settings.rounds)? {
+                    return Ok(Err(failure));
                 }
             }
             // If the speed of the machine drifts, a fixed order would favour one program.
             order.reverse();
         }
         if !needs_more(&runners.iter().map(Runner::figures).collect::<Vec<_>>()) {
-            return runners.iter_mut().map(Runner::finish).collect::<io::Result<_>>().map(Ok);
+            break;
         }
     }
+
+    let mut programs = runners.iter_mut().map(Runner::finish).collect::<io::Result<Vec<_>>>()?;
+    if runners.len() > 1 && settings.rounds >= SHORT_ROUNDS_MIN {
+        for (runner, program) in runners.iter_mut().zip(&mut programs) {
+            if let Some(failure) = runner.try_turn(settings.time_limit / LONG_ROUND_DIVISOR)? {
+                return Ok(Err(failure));
+            }
+            for (figures, measurement) in program.loads.iter_mut().zip(&runner.measurements) {
+                figures.long_round_cpu_us = measurement.rounds.last().and_then(Round::cpu_micros);
+            }
+        }
+    }
+    Ok(Ok(programs))
 }
 
 /// Measures one candidate.
@@ -82,13 +99,22 @@ impl<'a> Runner<'a> {
         Ok(Self { candidate, settings, observer, logs, profiler, measurements: Vec::new() })
     }
 
+    /// Takes a turn of this length. Returns the failure of a node.
+    fn try_turn(&mut self, length: Duration) -> io::Result<Option<Failure>> {
+        match self.take_turn(length) {
+            Ok(()) => Ok(None),
+            Err(Error::Node(node, error)) => Ok(Some(self.failure(node, &error))),
+            Err(Error::Io(error)) => Err(error),
+        }
+    }
+
     /// Runs all stages once. If a stage of a single node takes too long, the later ones are shorter.
-    fn take_turn(&mut self) -> Result<(), Error> {
+    fn take_turn(&mut self, length: Duration) -> Result<(), Error> {
         let Self { candidate, settings, observer, .. } = *self;
         let stages = stages(settings);
         let mut session =
             start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.logs)?;
-        let mut time_left = settings.time_limit / settings.rounds;
+        let mut time_left = length;
         let end_of_turn = Instant::now() + time_left;
 
         for (index, stage) in stages.iter().enumerate() {
@@ -235,7 +261,6 @@ fn round_to_two_digits(value: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workbench::bench::measurement::Round;
 
     #[test]
     fn a_default_rate_is_below_the_flood_and_below_half_of_the_drivers_capacity() {

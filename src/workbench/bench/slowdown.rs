@@ -26,7 +26,7 @@ impl MaxSlowdown {
     pub(super) fn needs_more(self, comparisons: &[Comparison], rounds: u32) -> bool {
         let can_decide = |comparison: &Comparison| {
             self.verdict_of(comparison) == Verdict::Unknown
-                && obstacle(comparison).is_none()
+                && self.obstacle(comparison).is_none()
                 && comparison.cpu_us_per_message.is_some()
                 && comparison.rounds < MEASUREMENTS_MAX * rounds as usize
         };
@@ -44,7 +44,7 @@ impl MaxSlowdown {
         let result = match self.verdict_of(comparison) {
             Verdict::Valid => "within the limit".to_owned(),
             Verdict::Invalid => "TOO SLOW".to_owned(),
-            Verdict::Unknown => obstacle(comparison).map_or_else(
+            Verdict::Unknown => self.obstacle(comparison).map_or_else(
                 || {
                     format!(
                         "unknown after {}; raise --time-limit, or use an idle machine",
@@ -62,27 +62,44 @@ impl MaxSlowdown {
 
     fn verdict_of(self, comparison: &Comparison) -> Verdict {
         match slowdown(comparison).filter(|_| comparison.rounds >= ROUNDS_MIN && !comparison.backlog) {
-            Some((_, [low, _])) if low > self.percent => Verdict::Invalid,
-            Some((_, [_, high])) if high <= self.percent && obstacle(comparison).is_none() => Verdict::Valid,
+            Some((_, [low, _]))
+                if low > self.percent && self.is_long_round_slow(comparison) != Some(false) =>
+            {
+                Verdict::Invalid
+            }
+            Some((_, [_, high])) if high <= self.percent && self.obstacle(comparison).is_none() => {
+                Verdict::Valid
+            }
             _ => Verdict::Unknown,
         }
     }
+
+    /// Returns why the CPU times cannot show that the first program is fast enough.
+    fn obstacle(self, comparison: &Comparison) -> Option<&'static str> {
+        if comparison.backlog {
+            Some("a backlog remained")
+        } else if comparison.has_more_errors {
+            Some("it responded with more errors, which can be cheaper")
+        } else if self.is_long_round_slow(comparison) == Some(true) {
+            Some("it was too slow in a longer round")
+        } else {
+            None
+        }
+    }
+
+    /// Returns `None` if the long round agrees with the short ones.
+    fn is_long_round_slow(self, comparison: &Comparison) -> Option<bool> {
+        comparison.long_round_cpu_ratio.map(|ratio| percent(ratio) > self.percent)
+    }
 }
 
-/// Returns why the CPU times cannot show that the first program is fast enough.
-const fn obstacle(comparison: &Comparison) -> Option<&'static str> {
-    if comparison.backlog {
-        Some("a backlog remained")
-    } else if comparison.has_more_errors {
-        Some("it responded with more errors, which can be cheaper")
-    } else {
-        None
-    }
+/// Returns the percentage by which the first program needs more CPU time, from the ratio of the other one.
+fn percent(ratio: f64) -> f64 {
+    100.0 * (ratio.recip() - 1.0)
 }
 
 /// Returns the percentage by which the first program needs more CPU time, and its interval.
 fn slowdown(comparison: &Comparison) -> Option<(f64, [f64; 2])> {
-    let percent = |ratio: f64| 100.0 * (ratio.recip() - 1.0);
     let ratio = comparison.cpu_us_per_message.as_ref()?;
     let [low, high] = ratio.interval?;
     Some((percent(ratio.mean), [percent(high), percent(low)]))
@@ -108,6 +125,7 @@ mod tests {
             ),
             median_latency: None,
             backlog: false,
+            long_round_cpu_ratio: None,
             has_more_errors: false,
         }
     }
@@ -142,6 +160,16 @@ mod tests {
             LIMIT.verdict(&[Comparison { has_more_errors: true, ..comparison(fast, 10) }]),
             Verdict::Unknown
         );
+    }
+
+    #[test]
+    fn a_long_round_on_the_other_side_of_the_limit_prevents_a_decision() {
+        let verdict = |short, long: f64| {
+            LIMIT.verdict(&[Comparison { long_round_cpu_ratio: Some(long.recip()), ..comparison(short, 10) }])
+        };
+        let (fast, slow) = ([1.0, 1.01], [1.5, 1.6]);
+        assert_eq!([verdict(fast, 2.0), verdict(slow, 1.0)], [Verdict::Unknown; 2]);
+        assert_eq!([verdict(fast, 0.5), verdict(slow, 2.0)], [Verdict::Valid, Verdict::Invalid]);
     }
 
     #[test]

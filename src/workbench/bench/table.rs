@@ -86,22 +86,22 @@ pub(super) fn row(figures: &LoadFigures) -> Row {
 pub(super) fn node_tables(program: &ProgramFigures) -> Vec<(&'static str, Vec<Row>)> {
     let loads: Vec<_> = clusters(program).collect();
     let Some((_, first)) = loads.first() else { return Vec::new() };
-    let table = |all: fn(&LoadFigures, &ClusterFigures) -> String, each: fn(&NodeFigures) -> String| {
+    let table = |all: fn(&ClusterFigures) -> String, each: fn(&NodeFigures) -> String| {
         let names = first.nodes.iter().map(|node| node.node.clone());
         let mut rows: Vec<Row> = vec![["load", "all"].map(str::to_owned).into_iter().chain(names).collect()];
         for (figures, cluster) in &loads {
-            let start = [figures.load.to_string(), all(figures, cluster)];
+            let start = [figures.load.to_string(), all(cluster)];
             rows.push(start.into_iter().chain(cluster.nodes.iter().map(each)).collect());
         }
         rows
     };
 
     let messages = table(
-        |_, cluster| significant(cluster.messages_per_operation),
+        |cluster| significant(cluster.messages_per_operation),
         |node| significant(node.messages_per_operation),
     );
     let cpu = table(
-        |figures, _| cpu_time(figures.cpu_us_per_message.map(|cpu| cpu.median)),
+        |cluster| cpu_time(cluster.nodes.iter().map(|node| node.cpu_us_per_operation).sum()),
         |node| cpu_time(node.cpu_us_per_operation),
     );
     vec![("messages between nodes per operation, by sender", messages), ("CPU time per operation", cpu)]

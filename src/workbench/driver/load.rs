@@ -38,6 +38,12 @@ impl Load {
         Duration::from_nanos(self.ran + self.waited)
     }
 
+    fn add_process(&mut self, folder: &Path) {
+        for thread in fs::read_dir(folder.join("task")).into_iter().flatten().flatten() {
+            self.add_thread(&thread.path());
+        }
+    }
+
     fn add_thread(&mut self, folder: &Path) {
         let text = fs::read_to_string(folder.join("schedstat")).unwrap_or_default();
         let mut times = text.split(' ').map(|time| time.parse().unwrap_or(0));
@@ -54,11 +60,16 @@ impl Load {
 pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
     let mut loads = vec![Load::default(); groups.len()];
     for (index, path) in members(groups) {
-        for thread in fs::read_dir(path.join("task")).into_iter().flatten().flatten() {
-            loads[index].add_thread(&thread.path());
-        }
+        loads[index].add_process(&path);
     }
     loads
+}
+
+/// Whether a thread of a process runs or waits for a processor. `false` without `/proc`.
+pub(crate) fn is_runnable(pid: i32) -> bool {
+    let mut load = Load::default();
+    load.add_process(Path::new(&format!("/proc/{pid}")));
+    load.is_runnable
 }
 
 pub(super) fn of_this_thread() -> Load {

@@ -104,10 +104,15 @@ impl Session<'_> {
     }
 
     fn is_window_quiet(&mut self) -> Result<bool, Error> {
+        // On a busy machine, a node that computes all the time can get little CPU time.
+        let were_runnable: Vec<_> = self.processes.iter().map(Process::is_runnable).collect();
         let work = self.work_of(|session| session.idle(WINDOW))?;
+        let is_computing =
+            |(process, was_runnable): (&Process<'_>, bool)| was_runnable && process.is_runnable();
         let node_count = self.processes.len();
         Ok(work.calls <= (MESSAGES_MAX * node_count * (node_count - 1)) as u64
             && work.cpu.iter().sum::<Duration>() <= CPU_MAX
+            && !self.processes.iter().zip(were_runnable).any(is_computing)
             && self.network.unread_bytes() == 0
             && !self.processes.iter().any(Process::has_unread_input))
     }

@@ -55,6 +55,23 @@ fn an_unclear_comparison_gets_more_rounds_and_then_status_2() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn work_that_only_a_long_round_shows_is_no_pass() {
+    let Some(bench) = Bench::with_python("long-round").filter(|_| !lacks(Need::Proc)) else { return };
+    // A short round has 4 requests, and the long one 14.
+    let (late, steady) = (spin("(0.2 if msg_id > 9 else 0.002)"), spin("0.02"));
+    let mut command = bench
+        .command("--json --rate 10 --time-limit 4 --rounds 10 --timeout 60 --max-slowdown 5 --bin node.py");
+    command.args(["--against", &format!("./node.py 3 \"{steady}\""), "--", "3", &late]);
+    let results = results(command);
+    assert_eq!(results["verdict"], "unknown", "{results}");
+    assert!(
+        results["explanations"][0].as_str().unwrap().ends_with("too slow in a longer round"),
+        "{results}"
+    );
+}
+
+#[test]
 fn one_round_has_no_interval() {
     let Some(bench) = Bench::with_python("one-round") else { return };
     let results = compare(&bench, "--rounds 1", "pass", "pass");
@@ -72,6 +89,7 @@ fn a_failed_comparison_is_listed_under_both_programs() {
     assert_eq!((names.len(), &names[1]), (2, &results["program"]), "{results}");
 
     let index = bench.read("../../index.html");
+    assert_eq!(index.matches("os._exit(3)").count(), 2, "the reason names the program that failed: {index}");
     assert!(index.contains("node.py 3 pass") && index.contains("os._exit(3)"), "{index}");
 }
 
