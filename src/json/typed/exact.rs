@@ -104,11 +104,21 @@ impl<'de: 'a, 'a> Deserialize<'de> for Value<'a> {
 /// format has to describe its types, as JSON does.
 impl<'de> Deserialize<'de> for OwnedValue {
     fn deserialize<D: serde_core::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        if is_our_reader::<D>() {
-            Value::deserialize(deserializer).map(Value::detach)
-        } else {
-            transcode(deserializer)
-        }
+        #[expect(clippy::redundant_closure_for_method_calls, reason = "the method has one fixed lifetime")]
+        deserialize_with(deserializer, |value| value.detach())
+    }
+}
+
+/// Reads a value as [`OwnedValue`] does, and copies it with `copy`.
+#[inline]
+pub(crate) fn deserialize_with<'de, D: serde_core::Deserializer<'de>, T>(
+    deserializer: D,
+    copy: impl FnOnce(Value<'_>) -> T,
+) -> Result<T, D::Error> {
+    if is_our_reader::<D>() {
+        Value::deserialize(deserializer).map(copy)
+    } else {
+        transcode(deserializer).map(|value| copy(value.value()))
     }
 }
 

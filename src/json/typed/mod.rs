@@ -10,7 +10,7 @@
 
 mod buffered;
 mod error;
-mod exact;
+pub(crate) mod exact;
 mod key;
 mod locate;
 mod missing;

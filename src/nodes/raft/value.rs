@@ -3,6 +3,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
+use crate::json::typed::exact::deserialize_with;
 use crate::json::value::Value;
 
 /// A JSON value, byte for byte. A short one needs no allocation, and the copies of a long one share theirs.
@@ -31,6 +32,6 @@ impl Serialize for SharedValue {
 impl<'de> Deserialize<'de> for SharedValue {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Value::deserialize(deserializer).map(|value| Self(value.raw().into()))
+        deserialize_with(deserializer, |value| Self(value.raw().into()))
     }
 }
