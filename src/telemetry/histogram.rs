@@ -108,17 +108,17 @@ impl WriteJson for LatencyHistogram {
     }
 }
 
-/// Appends members in their order, up to a length of `limit`. Returns the number of members that do not fit.
+/// Appends fields in their order, up to a length of `limit`. Returns the number of fields that do not fit.
 pub(super) fn write_fitting<'a, T: WriteJson + 'a>(
     out: &mut Vec<u8>,
     limit: usize,
-    members: impl ExactSizeIterator<Item = (Cow<'a, str>, &'a T)>,
+    fields: impl ExactSizeIterator<Item = (Cow<'a, str>, &'a T)>,
 ) -> usize {
-    let mut omitted = members.len();
-    for (name, value) in members.take(TRIED_MAX) {
+    let mut omitted = fields.len();
+    for (name, value) in fields.take(TRIED_MAX) {
         let start = out.len();
         write_member(&name, value, out);
-        // The comma before the first member is removed.
+        // The comma before the first field is removed.
         if out[start - 1] == b'{' {
             out.remove(start);
         }

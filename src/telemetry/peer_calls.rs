@@ -3,6 +3,7 @@
 //! A node can call only the nodes of its `init` and the services, so their number bounds the memory.
 
 use std::cmp::Reverse;
+use std::ops::RangeInclusive;
 
 use super::histogram::{LatencyHistogram, write_fitting};
 use crate::json::write::{WriteJson, write_member};
@@ -14,8 +15,8 @@ const PRECISE_PEERS_MAX: usize = 64;
 /// Maximum peers whose times have at least one digit.
 const COARSE_PEERS_MAX: usize = 1024;
 
-/// Number of slowest peers that a report lists even if the peers that fail would fill it.
-const SLOWEST_KEPT: usize = 5;
+/// Number of slowest peers that a report lists even if the peers that fail would fill it. The maximum is about half of its room.
+const SLOWEST_KEPT: RangeInclusive<usize> = 5..=15;
 
 /// The results of a node's calls.
 #[derive(Debug)]
@@ -101,7 +102,7 @@ impl PeerCalls {
         }
     }
 
-    /// Appends the member `round_trip_us`, up to a length of `limit`. Returns the number of peers that do not fit.
+    /// Appends the field `round_trip_us`, up to a length of `limit`. Returns the number of peers that do not fit.
     pub(super) fn write(&self, names: &[&str], limit: usize, out: &mut Vec<u8>) -> usize {
         out.extend_from_slice(b",\"round_trip_us\":{\"all\":");
         self.total().write_json(out);
@@ -136,9 +137,11 @@ impl PeerCalls {
         let mut peers: Vec<_> = called.map(|(peer, calls)| (peer, calls.mean_us())).collect();
         peers.sort_by(|(_, one), (_, other)| other.total_cmp(one));
 
+        let median_us = peers.get(self.responding / 2).map_or(0.0, |&(_, mean_us)| mean_us);
+        let slow = peers.partition_point(|&(_, mean_us)| mean_us > 2.0 * median_us);
+        let kept = slow.clamp(*SLOWEST_KEPT.start(), *SLOWEST_KEPT.end()).min(self.responding);
         // The sort is stable, so peers without failures keep their order.
-        peers[SLOWEST_KEPT.min(self.responding)..]
-            .sort_by_key(|&(peer, _)| Reverse(self.peers[peer].severity()));
+        peers[kept..].sort_by_key(|&(peer, _)| Reverse(self.peers[peer].severity()));
         peers.into_iter().map(|(peer, _)| peer).collect()
     }
 }
@@ -247,6 +250,19 @@ mod tests {
         let (report, _) = report(&calls);
         let peers = &report["by_peer"];
         assert_eq!([&peers["n98"]["count"], &peers["n99"]["timeouts"]], [1, 1], "{report}");
+    }
+
+    #[test]
+    fn errors_of_fast_peers_leave_room_for_each_slow_peer() {
+        let mut calls = healthy(60, &[]);
+        (0..50).for_each(|peer| calls.failures(peer).errors += 1);
+        (50..60).for_each(|peer| calls.record_round_trip(peer, Duration::from_millis(80)));
+
+        let (report, omitted) = report(&calls);
+        assert!(
+            omitted > 0 && (50..60).all(|peer| report["by_peer"][format!("n{peer}")].is_object()),
+            "{report}"
+        );
     }
 
     #[test]
