@@ -23,7 +23,7 @@ use crate::workbench::checker::client_order::Ties;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, ErrorKind, Invocation, NO_ANSWER, Names, Outcome, Record, VERSION};
-use crate::workbench::workload::properties::Form;
+use crate::workbench::workload::properties::{Form, Order};
 use crate::workbench::workload::{Foreign, Workload, properties};
 
 /// The reason of a `fail` or `info` for which the file has no error.
@@ -537,8 +537,8 @@ impl<'a> Pairing<'a> {
         let mut shared_times = Vec::new();
         if can_share_times && !orders_ties {
             shared_times = shared_completion_times(&self.history);
-            // The models of transactions need the process of each, and order them without times.
-            if !matches!(self.form, Form::Transactions) {
+            // The other checkers need the process of each operation, and order them without times.
+            if matches!(properties(self.workload).order, Order::Needed) {
                 self.separate_indeterminate(&indices);
             }
         }

@@ -57,6 +57,19 @@ fn a_process_that_continues_after_info_does_not_order_the_completions_of_others(
 }
 
 #[test]
+fn an_indeterminate_assignment_without_an_invocation_stays_with_its_consumer() {
+    let history = r#"{:process 0 :type :ok :f :send :value [[:send "x" [0 1]]] :time 1000000}
+{:process 0 :type :ok :f :send :value [[:send "x" [1 2]]] :time 2000000}
+{:process 1 :type :ok :f :assign :value ["x"] :time 3000000}
+{:process 1 :type :ok :f :poll :value [[:poll {"x" [[0 1] [1 2]]}]] :time 4000000}
+{:process 1 :type :info :f :assign :value ["x"] :seek-to-beginning? true :time 5000000}
+{:process 1 :type :ok :f :poll :value [[:poll {"x" [[0 1] [1 2]]}]] :time 6000000}
+"#;
+    let (status, stdout, stderr) = run_text(messenger(&["check", "-w", "kafka", "-"]), history.as_bytes());
+    assert_eq!(status, Some(0), "{stdout}{stderr}");
+}
+
+#[test]
 fn an_indeterminate_transaction_without_an_invocation_stays_in_its_session() {
     // The append of 2 follows that of 1 in its session, but precedes it in the list.
     let history = "{:process 0 :type :ok :f :txn :value [[:append 1 1]] :time 1000000}
