@@ -155,13 +155,19 @@ fn assert_rates_agree(chart: &Chart<'_>, history: &[Operation]) {
     let has = |step: &Step<'_>, [from, to]: [f64; 2], operation: &Operation| {
         operation.series == step.series && (from..to).contains(&operation.completed)
     };
+    let end = steps.iter().map(|step| step.outer[1]).fold(0.0, f64::max);
+    let highest = chart.axis("end", "y", f64::from).0[1].0;
     for step in &steps {
         let count = |span| {
             operations.clone().filter(|operation| has(step, span, operation)).map(|_| 1.0).sum::<f64>()
         };
         let least = count(step.inner) / (step.outer[1] - step.outer[0]);
         let most = count(step.outer) / (step.inner[1] - step.inner[0]);
-        assert!(least <= step.rate[1] && step.rate[0] <= most, "{step:?}: expected {least} to {most}");
+        let is_cut = step.outer[1] - step.outer[0] < end / 90.0 && step.rate[1] >= highest;
+        assert!(
+            (least <= step.rate[1] || is_cut) && step.rate[0] <= most,
+            "{step:?}: expected {least} to {most}"
+        );
     }
     for operation in operations {
         assert!(
@@ -257,6 +263,19 @@ fn a_steady_load_does_not_collapse_at_the_end() {
 }
 
 #[test]
+fn a_burst_between_two_outages_does_not_flatten_the_chart() {
+    let planned_faults =
+        ["2s for 3s", "5.01s for 1s"].map(|time| format!("pause n0,n1,n2 at {time}").parse().unwrap());
+    let settings = Settings { planned_faults: planned_faults.into(), workers: 300, ..settings(1) };
+    let folder = write_report("burst", &Echo, settings);
+    with_chart(&folder, "rate.svg", |chart| {
+        assert_rates_agree(chart, &read_history(&folder));
+        assert!(chart.axis("end", "y", f64::from).0[1].0 <= 4_000.0);
+    });
+    assert!(fs::read_to_string(folder.join("index.html")).unwrap().contains("cut off at the top"));
+}
+
+#[test]
 fn the_chart_has_no_success_while_all_nodes_are_down() {
     for (seed, fault, from, length) in [
         (1, "kill", 3_070, 2_000),
@@ -317,8 +336,10 @@ fn timeouts_of_both_results_are_visible_and_probes_count_nowhere() {
 }
 
 #[test]
-fn a_time_limit_has_three_significant_digits() {
-    let settings = Settings { time_limit: Duration::from_micros(83_909), ..settings(1) };
-    let html = fs::read_to_string(write_report("digits", &Echo, settings).join("index.html")).unwrap();
-    assert!(html.contains("<dd>0.0839 s</dd>"));
+fn a_time_limit_has_its_whole_milliseconds_or_three_significant_digits() {
+    for (micros, text) in [(83_909, "<dd>0.0839 s</dd>"), (12_250_000, "<dd>12.25 s</dd>")] {
+        let settings = Settings { time_limit: Duration::from_micros(micros), ..settings(1) };
+        let html = fs::read_to_string(write_report("digits", &Echo, settings).join("index.html")).unwrap();
+        assert!(html.contains(text), "{text}");
+    }
 }

@@ -38,8 +38,8 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
                     h1 { "Grades" }
                     p { (printable(table.about.trim_end())) }
                     p.note {
-                        "A submission has at most " (table.points_max().to_string())
-                        " points. A result links to its report, and a name to its failures and gaps."
+                        "The highest possible grade is " (table.points_max().to_string())
+                        ". A result links to its report, and a name to its failures and gaps."
                     }
                     (filtered(&grades(table, &rows, store), rows.len(), "submission", "a name, or failed"))
                     @for &(number, row) in &rows {

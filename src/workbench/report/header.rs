@@ -86,7 +86,7 @@ fn summary(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) ->
                     @if outcome.is_passed() {
                         p { "The test is valid, but a wrong node could pass it too." }
                     } @else {
-                        p { "The checker found no wrong result, but the test has evidence of a fault, so it does not pass." }
+                        p { "The checker found no wrong result, but the test has evidence of a bug, so it does not pass." }
                         @if let Some(help) = outcome.gaps.help() { p { (help) } }
                     }
                 }

@@ -8,7 +8,7 @@ use std::ops::Range;
 use crate::workbench::text::chart::WIDTH;
 
 /// Number of intervals of a test without outages.
-const INTERVALS: u64 = 50;
+pub(super) const INTERVALS: u64 = 50;
 
 /// Returns the ascending bounds of the intervals, from 0 to at least `end`. An interval excludes its upper bound.
 ///

@@ -52,6 +52,9 @@ fn service_times(nodes: &[NodeMetrics]) -> Markup {
     html! {
         h3 { "Service times" }
         (table(&SERVICE_HEADINGS, &totals))
+        @if nodes.iter().any(|node| node.service_us.all.count == 0) {
+            p.note { "Responses that a node sends with reply_for, as the built-in Raft does, have no service time." }
+        }
         (details("By type, the slowest first", &SERVICE_HEADINGS, types, row))
     }
 }
@@ -77,6 +80,9 @@ fn round_trips(nodes: &[NodeMetrics]) -> Markup {
         @if nodes.iter().any(has_calls) {
             h3 { "Round trips of calls" }
             (table(&[&CALL_HEADINGS[..], &["retries"]].concat(), &nodes.iter().map(total).collect::<Vec<_>>()))
+            @if nodes.iter().any(|node| node.printed.is_none() && node.round_trip_us.all.timeouts > Some(0)) {
+                p.note { "After the test, the check for endless messages can pause a busy link, which adds timeouts." }
+            }
             (details("By peer, those that fail and the slowest first", &CALL_HEADINGS, peers, row))
         }
     }

@@ -367,6 +367,11 @@ impl Outcome {
         self.decision().is_pass()
     }
 
+    /// Whether this is a comparison that has ended because `program` failed. That can be any of its programs.
+    pub(crate) const fn has_failed_program(&self) -> bool {
+        !self.compared.is_empty()
+    }
+
     /// The gap that is the only reason why the test does not pass.
     pub(crate) fn blocking_gap(&self) -> Option<&Gap> {
         self.gaps.first_blocking().filter(|_| self.checked_verdict() == Verdict::Valid)

@@ -109,13 +109,20 @@ impl Charts<'_> {
             let rates = rates_by_colour.entry(self.colour(invocation));
             rates.or_insert_with(|| vec![0.0; self.bounds.len() - 1])[index] += 1.0;
         }
+        // A burst in a short interval between two outages would flatten the other rates, so it does not set the scale.
+        let duration = self.bounds.last().map_or(0, |end| end.as_micros());
+        let seconds_min = micros(Instant::from_micros(duration / intervals::INTERVALS / 2)) / 1e6;
+        let mut highest = f64::MIN_POSITIVE;
         for rates in rates_by_colour.values_mut() {
             for (rate, interval) in rates.iter_mut().zip(self.bounds.windows(2)) {
-                *rate /= (micros(interval[1]) - micros(interval[0])) / 1e6;
+                let seconds = (micros(interval[1]) - micros(interval[0])) / 1e6;
+                highest = highest.max(*rate / seconds.max(seconds_min));
+                *rate /= seconds;
             }
         }
 
-        let scale = Scale::up_to(rates_by_colour.values().flatten().copied().reduce(f64::max).unwrap_or(1.0));
+        let scale = Scale::up_to(if rates_by_colour.is_empty() { 1.0 } else { highest });
+        let is_cut = rates_by_colour.values().flatten().any(|&rate| scale.height(rate) > 1.0);
         let mut chart = self.empty_chart("operations per second", "", scale);
         for (colour, rates) in rates_by_colour {
             let steps = self.bounds.windows(2).zip(rates);
@@ -125,8 +132,10 @@ impl Charts<'_> {
 
         Picture {
             file: "rate.svg".to_owned(),
-            caption: "Operations by kind and result, at the time of their end, without final reads. Faults are shaded"
-                .to_owned(),
+            caption: format!(
+                "Operations by kind and result, at the time of their end, without final reads. Faults are shaded{}",
+                if is_cut { ", and short bursts are cut off at the top" } else { "" }
+            ),
             svg: chart.finish(),
         }
     }

@@ -238,25 +238,32 @@ fn settings(report: &Report<'_>) -> Markup {
     }
 }
 
+/// Formats the seconds of a setting: exactly if it has whole milliseconds, and otherwise rounded.
+#[expect(clippy::cast_precision_loss, reason = "a setting has under 2^53 microseconds")]
+fn setting_seconds(duration: Duration) -> String {
+    let seconds = duration.as_micros() as f64 / 1e6;
+    if duration.as_micros().is_multiple_of(1_000) { seconds.to_string() } else { rounded(seconds) }
+}
+
 fn setting_facts(world: &World) -> Vec<(&'static str, String)> {
     let settings = world.settings();
     let spread = settings.latency.spread.name();
     let latency = match settings.latency.mean {
         Duration::ZERO => "none".to_owned(),
-        mean => format!("{} ms, {spread}; clients are not delayed", rounded(millis(mean))),
+        mean => format!("{} ms, {spread}; clients are not delayed", millis(mean)),
     };
     let mut facts = vec![
         ("nodes", thousands(settings.nodes)),
         ("concurrent clients", thousands(settings.workers)),
         ("operations per second", settings.rate.map_or("unlimited".to_owned(), rounded)),
-        ("time limit", format!("{} s", rounded(settings.time_limit.as_secs_f64()))),
+        ("time limit", format!("{} s", setting_seconds(settings.time_limit))),
         ("latency between nodes", latency),
         ("seed", settings.seed.to_string()),
     ];
 
     if !settings.faults.is_empty() {
         let faults: Vec<_> = settings.faults.iter().map(|fault| fault.name()).collect();
-        let interval = rounded(settings.fault_interval.as_secs_f64());
+        let interval = setting_seconds(settings.fault_interval);
         facts.push(("nemesis", format!("{} about every {interval} s", faults.join(", "))));
     }
     if !settings.planned_faults.is_empty() {

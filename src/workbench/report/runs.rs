@@ -72,6 +72,8 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
     let reason = outcome.explanations.first().filter(|_| outcome.verdict != Status::Valid);
     let gap = outcome.gaps.iter().next().map(ToString::to_string);
     let reason = reason.or(outcome.task_failure.as_ref()).or(gap.as_ref()).map_or("", String::as_str);
+    let culprit =
+        outcome.has_failed_program().then(|| format!("{}: ", beginning(&outcome.program, PROGRAM_MAX)));
     let tags = (!outcome.program.is_empty()).then(|| {
         let status = outcome.status().name();
         tags(outcome.is_passed(), (verdict == status).then_some(status), outcome.seed)
@@ -94,7 +96,7 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
                 @if outcome.reduced { " " span.note { "reduced" } }
             }
             td {
-                div { (printable(&beginning(reason, REASON_MAX))) }
+                div { (printable(&culprit.unwrap_or_default())) (printable(&beginning(reason, REASON_MAX))) }
                 span.note { (printable(&settings(outcome))) }
                 @if let Some(page) = original.and_then(link) { " " a.note href=(page) { "original" } }
             }

@@ -96,7 +96,7 @@ const checkFilter = (longName) => {
     ["failed", "23457"], ["Failures", "23457"], ["passed", "16"], ["valid", "16"], ["invalid", "27"], ["task failed", "4"],
     ["seed 2", "1"], ["--seed=20", "2"], ["failed seed 2", ""], ["2 nodes", "2"], ["1500 ms", "3"], ['"failed-once"', "1"],
     ["./old", "67"], ["new", "67"], [longName + "-2", "3"], ["ZOË (c++", "4"], ["--task=3c", "4"], ["task 3", "4"],
-    ["task 3b", ""], ["", "1234567"],
+    ["task 3b", ""], ["OË", "4"], ["150", "3"], ["", "1234567"],
   ]) {
     set("find", filter);
     checkShownTests(expected);

@@ -39,10 +39,12 @@ document.addEventListener("DOMContentLoaded", () => {
     return hasVerdicts && VERDICTS.includes(term) ? term : null;
   };
 
-  // A text matches at the start of a word, and a number only as a whole.
+  // A word matches anywhere, such as the first digits of a date. Several words, as in "task 1", match only whole numbers.
   /** @param {string} text */
-  const patternOf = (text) => new RegExp(
-    (/^[\p{L}\p{N}]/u.test(text) ? "(?<![\\p{L}\\p{N}])" : "") + text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&") + (/\d$/.test(text) ? "(?!\\d)" : ""), "u");
+  const patternOf = (text) => {
+    const escaped = text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+    return new RegExp(text.includes(" ") ? escaped.replace(/^\d/, "(?<!\\d)$&").replace(/\d$/, "$&(?!\\d)") : escaped, "u");
+  };
 
   // Only a text in quotes is also searched in the details, where a student's name could match another word.
   /** @type {(match: RegExpMatchArray) => (row: Row) => boolean} */
