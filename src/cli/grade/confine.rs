@@ -15,6 +15,9 @@ use crate::workbench::report::html::GRADES_PAGE;
 use crate::workbench::text::flag::UNCONFINED;
 use crate::workbench::text::format::with_path;
 
+/// Maximum levels of subfolders that are searched for Go code.
+const GO_DEPTH_MAX: usize = 3;
+
 /// What the confinements of all submissions share.
 pub(super) struct Class {
     passed: Vec<String>,
@@ -88,7 +91,7 @@ impl Class {
         let own = Temporary::new(&self.root.0, "")?;
         let (temporary, file) = (own.0.join("tmp"), own.0.join("confinement.json"));
         fs::create_dir(&temporary).map_err(with_path(&temporary))?;
-        if has_go_code(&folder) {
+        if has_go_code(&folder, GO_DEPTH_MAX) {
             // Without the entries, Go only takes longer.
             let _ = link_go_cache(&temporary.join(GO_CACHE));
         }
@@ -121,9 +124,14 @@ fn canonical(path: &Path) -> io::Result<PathBuf> {
     path.canonicalize().map_err(with_path(path))
 }
 
-fn has_go_code(folder: &Path) -> bool {
-    let mut files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    files.any(|file| file.ends_with("go.mod") || file.extension().is_some_and(|extension| extension == "go"))
+fn has_go_code(folder: &Path, depth: usize) -> bool {
+    fs::read_dir(folder).into_iter().flatten().flatten().any(|entry| {
+        let path = entry.path();
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            return depth > 0 && has_go_code(&path, depth - 1);
+        }
+        path.ends_with("go.mod") || path.extension().is_some_and(|extension| extension == "go")
+    })
 }
 
 /// Fills a build cache with links to the entries of the user's one, which a submission can read but not change.

@@ -6,17 +6,11 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use super::args::GradeArgs;
-use crate::cli::job::interpreters::script_extensions;
+use crate::cli::job::interpreters::{is_code, runs_code};
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::{SUBMISSIONS, Store};
 
 const SUBMISSIONS_MAX: usize = 10_000;
-
-/// Programs apart from the interpreters whose arguments can name code by its folder, or within a command.
-const LAUNCHERS: [&str; 9] = ["go", "sh", "bash", "env", "uv", "deno", "bun", "dotnet", "mix"];
-
-/// The extensions of files that are no scripts.
-const DATA: [&str; 9] = ["txt", "md", "json", "toml", "yaml", "yml", "csv", "conf", "db"];
 
 pub(super) struct Submission {
     pub(super) name: String,
@@ -71,11 +65,10 @@ pub(super) fn is_interpreter<'a>(
         _ => None,
     };
     let args: Vec<_> = args.collect();
-    if manifest.is_none() && script_extensions(program).is_none() && !LAUNCHERS.contains(&program) {
-        let is_data = |path: &Path| {
-            path.extension().is_some_and(|extension| DATA.iter().any(|data| extension == *data))
+    if manifest.is_none() && !runs_code(program) {
+        let is_script = |path: PathBuf| {
+            is_inside(&path) && folder.join(&path).is_file() && (is_code(&path) || path.extension().is_none())
         };
-        let is_script = |path: PathBuf| is_inside(&path) && folder.join(&path).is_file() && !is_data(&path);
         return args.iter().flat_map(|arg| paths_of(arg)).any(is_script)
             && !in_each(program.as_ref(), submissions).any(|path| path.is_file());
     }

@@ -134,12 +134,14 @@ fn only_an_interpreter_for_a_file_of_the_submission_is_taken_from_the_path() {
         python(&installed.join(name), NODE).unwrap();
     }
     symlink(interpreter().unwrap(), installed.join("snake")).unwrap();
+    fs::write(root.join("class/ann/node.cfg"), "").unwrap();
     let path = format!("{}:{}", installed.display(), env::var("PATH").unwrap());
 
     for (bin, points_of_ann) in [
         ("node.py", 1),
         ("node.py -- notes", 1),
         ("solution", 0),
+        ("solution -- node.cfg", 0),
         ("snake -- -S -m node", 1),
         ("snake -- -mnode", 1),
     ] {

@@ -14,8 +14,9 @@ use crate::workbench::starter;
 use crate::workbench::text::format::with_path;
 
 /// The variables that each submission gets, apart from `LC_*`. They name the user, the locale and installed languages.
-const VARIABLES: &str = "PATH HOME USER LANG TZ LD_LIBRARY_PATH VIRTUAL_ENV PYTHONPATH PYENV_ROOT PYENV_VERSION \
-    NODE_PATH GEM_HOME GEM_PATH RBENV_ROOT RBENV_VERSION JAVA_HOME CLASSPATH GOROOT GOPATH CARGO_HOME RUSTUP_HOME";
+const VARIABLES: &str = "PATH HOME USER LANG TZ LD_LIBRARY_PATH VIRTUAL_ENV PYTHONPATH PYTHONHOME PYTHONUSERBASE \
+    PYENV_ROOT PYENV_VERSION NODE_PATH GEM_HOME GEM_PATH RUBYLIB RBENV_ROOT RBENV_VERSION JAVA_HOME CLASSPATH GOROOT GOPATH \
+    GOMODCACHE CARGO_HOME RUSTUP_HOME RUSTUP_TOOLCHAIN ASDF_DATA_DIR";
 
 /// The name of Go's build cache in the temporary folder.
 pub(crate) const GO_CACHE: &str = "go-build";

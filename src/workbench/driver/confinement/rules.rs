@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::{env, fs, io};
 
 use landlock::{
     ABI, Access as _, AccessFs, BitFlags, CompatLevel, Compatible as _, PathBeneath, Ruleset,
@@ -89,6 +89,20 @@ fn all_but(hidden: &[OsString]) -> Vec<PathBuf> {
     let hidden: BTreeSet<_> = hidden.iter().map(Path::new).collect();
     let above: BTreeSet<_> = hidden.iter().flat_map(|path| path.ancestors().skip(1)).collect();
     let open = above.iter().filter(|folder| !folder.ancestors().any(|path| hidden.contains(path)));
-    let entries = open.flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path());
+    let entries = open.flat_map(|folder| entries_of(folder));
     entries.filter(|path| !hidden.contains(path.as_path()) && !above.contains(path.as_path())).collect()
+}
+
+/// Returns the entries of a folder. If it cannot be listed, as `/home` on a shared server, it returns those entries that
+/// the arguments and the variables of this process name.
+fn entries_of(folder: &Path) -> BTreeSet<PathBuf> {
+    if let Ok(entries) = fs::read_dir(folder) {
+        return entries.flatten().map(|entry| entry.path()).collect();
+    }
+    let words: Vec<_> = env::args_os().chain(env::vars_os().map(|(_, value)| value)).collect();
+    let paths =
+        words.iter().flat_map(env::split_paths).flat_map(|path| [path.canonicalize().ok(), Some(path)]);
+    let entry =
+        |path: PathBuf| path.ancestors().find(|entry| entry.parent() == Some(folder)).map(Path::to_owned);
+    paths.flatten().filter_map(entry).filter(|entry| entry.file_name().is_some()).collect()
 }
