@@ -10,7 +10,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::driver::check_driver;
 use crate::cli::job::further_tests::gap_of_plan;
 use crate::cli::job::plan_folder;
-use crate::cli::job::plans::{BY_CHANCE, is_saved_failure, plan_files, read_plan};
+use crate::cli::job::plans::{BY_CHANCE, plan_files, read_plan};
 use crate::cli::job::search::note_failed_task;
 use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::terminal::{print_error, print_note, with_flag};
@@ -73,7 +73,7 @@ pub(super) fn run(
         fits(plan, seeds) && check_driver(&plan.settings, runner.driver(), output.line).is_ok()
     });
 
-    if let Some((file, _)) = fitting.iter().find(|(file, plan)| is_saved_failure(file, plan)) {
+    if let Some((file, _)) = fitting.first() {
         output.program.check_for_saved(file)?;
     }
     findings.gaps.extend(gap(output, &skipped, seeds));

@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 
 use crate::cli::input::{expecting, read_text};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::interpreters::script_extensions;
+use crate::cli::job::interpreters::{is_code, runs_code};
 use crate::cli::job::options::JobArgs;
 use crate::cli::job::search::Search;
 use crate::cli::job::search_args::ExploreArgs;
@@ -89,7 +89,7 @@ impl<'a> SummaryFile<'a> {
     }
 }
 
-/// Returns the program of the nodes, and its arguments that are code: the script of an interpreter, and other programs.
+/// Returns the program of the nodes, and its arguments that are code: the file of an interpreter, scripts and other programs.
 ///
 /// The nodes can change any other file, such as a database.
 fn program_files(job: &JobArgs, line: &CommandLine<'_>) -> Vec<PathBuf> {
@@ -98,14 +98,15 @@ fn program_files(job: &JobArgs, line: &CommandLine<'_>) -> Vec<PathBuf> {
         .of(job.load.workload.0.name())
         .or_else(|| job.bin.clone())
         .or_else(|| env::current_exe().ok());
-    let is_interpreter =
-        |path: &PathBuf| path.file_name().and_then(OsStr::to_str).and_then(script_extensions).is_some();
+    let is_interpreter = |path: &PathBuf| path.file_name().and_then(OsStr::to_str).is_some_and(runs_code);
     let program = program.filter(|path| path.is_file());
     let has_script = program.as_ref().is_none_or(is_interpreter);
     let is_program =
         |path: &PathBuf| path.metadata().is_ok_and(|file| file.permissions().mode() & 0o111 != 0);
     let files = job.positional.iter().chain(&job.args).map(PathBuf::from).filter(|path| path.is_file());
-    let code = files.enumerate().filter(|(index, path)| (has_script && *index == 0) || is_program(path));
+    let code = files
+        .enumerate()
+        .filter(|(index, path)| (has_script && *index == 0) || is_code(path) || is_program(path));
     program.into_iter().chain(code.map(|(_, path)| path)).collect()
 }
 

@@ -1,7 +1,7 @@
 //! The files that `--plan` and `--regressions` name.
 
 use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::{env, io};
 
 use serde::Deserialize;
@@ -78,7 +78,8 @@ pub(in crate::cli) fn is_saved_failure(file: &Path, plan: &Plan) -> bool {
     };
     plan.origin.is_saved
         || plan.seed_counts.is_some()
-        || file.parent().is_some_and(|folder| folder.ends_with(REGRESSIONS_FOLDER))
+        || path::absolute(file)
+            .is_ok_and(|file| file.parent().is_some_and(|folder| folder.ends_with(REGRESSIONS_FOLDER)))
         || file.file_stem().and_then(OsStr::to_str).is_some_and(has_hash)
 }
 

@@ -7,6 +7,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
 use crate::workbench::report::Report;
 use crate::workbench::report::outcome::{FirstRun, Outcome, Status};
+use crate::workbench::text::exception_type::ExceptionType;
 use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
@@ -50,8 +51,8 @@ impl Disturbed {
             results.verdict == Verdict::Invalid && world.is_abandoned()
         } else {
             // A lack of CPU time causes retries too.
-            let is_busy = !(world.waits().stalls.is_empty() && world.starved_nodes().is_empty());
-            let is_slow = || is_busy || task.is_some_and(|task| task.misses_only_latencies(report));
+            let is_slow =
+                || world.was_machine_busy() || task.is_some_and(|task| task.misses_only_latencies(report));
             !results.shows_no_fault()
                 || outcome.fails_requirement
                 || (outcome.task_failure.is_some() && !is_slow())
@@ -78,7 +79,10 @@ impl Disturbed {
     /// Returns the gap that the second run has if it is valid.
     pub(super) fn gap(&self, seed: u64) -> Option<Gap> {
         let report = self.run.report.as_ref().map(|page| format!("; report: {page}")).unwrap_or_default();
-        let text = format!("{}{report}; alone it was valid, so {SHARED_STATE}", self.describe(seed));
+        let text = format!(
+            "{}{report}; alone it was valid, so the bug can be rare; {SHARED_STATE}",
+            self.describe(seed)
+        );
         self.shows_fault.then(|| Gap::new(GapKind::FailedRun, text))
     }
 }
@@ -91,8 +95,13 @@ fn lacked_port(Judged { world, results, ending, .. }: &Judged, outcome: &Outcome
     };
     // No runtime ends with a signal after this error.
     let has_exited = results.failure.as_ref().is_some_and(|failure| !failure.reason.contains("signal"));
-    let is_cause = (has_exited && ending.last_words.iter().any(names_port))
+    // A node can go on without its port, and then end with a mistake.
+    let mut last_words = ending.last_words.iter().rev();
+    let last_error =
+        last_words.find(|line| names_port(line) || ExceptionType::of(line).is_programming_error());
+    let is_cause = (has_exited && last_error.is_some_and(names_port))
         || (results.failure.is_none() && outcome.stderr_cause.iter().any(names_port))
-        || outcome.blocking_gap().is_some_and(|gap| names_port(&gap.to_string()));
+        || (outcome.blocking_gap().is_some()
+            && outcome.gaps.iter().all(|gap| !gap.blocks_pass() || names_port(&gap.to_string())));
     is_cause && !results.reasons.iter().any(is_wrong)
 }

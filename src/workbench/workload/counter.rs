@@ -168,6 +168,14 @@ fn unmarked_reads(history: &[Invocation]) -> Option<String> {
     })
 }
 
+/// Whether a final read of a counter is beyond the sum of all positive adds, or of all negative ones. No delay explains that.
+pub(crate) fn has_excess(history: &[Invocation]) -> bool {
+    let deltas = || history.iter().filter_map(as_add).map(|add| i128::from(add.delta));
+    let sums = deltas().map(|delta| delta.min(0)).sum()..=deltas().map(|delta| delta.max(0)).sum::<i128>();
+    let mut reads = history.iter().filter(|invocation| invocation.is_final).filter_map(as_read);
+    reads.any(|read| !sums.contains(&read.value.into()))
+}
+
 /// The acknowledged adds that changed the counter, each as its index in the history and its amount.
 fn effective_adds(history: &[Invocation]) -> Vec<(usize, i64)> {
     let mut adds = Vec::new();

@@ -341,6 +341,11 @@ impl World {
         starved.chain(self.slow_nodes().iter().copied()).collect()
     }
 
+    /// Whether the test or one of its nodes has lacked CPU time.
+    pub(crate) fn was_machine_busy(&self) -> bool {
+        !(self.waits().stalls.is_empty() && self.starved_nodes().is_empty())
+    }
+
     /// Whether the workload generates the operations, and no plan lists them.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) const fn generates_operations(&self) -> bool {

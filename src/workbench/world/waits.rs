@@ -29,6 +29,8 @@ pub(crate) struct Waits {
     pub(crate) has_outside_connection: bool,
     /// The first node that has read a file outside its data folder which it wrote before a power loss, and that file.
     pub(crate) stray_state: Option<(usize, PathBuf)>,
+    /// The first node that has synced a file outside its data folder during a disk error, and that file.
+    pub(crate) stray_sync: Option<(usize, PathBuf)>,
     /// Whether a node has used TCP or UDP in virtual time.
     pub(crate) uses_sockets: bool,
     /// The nodes that were seen with TCP or UDP sockets while their response to `init` was late.

@@ -27,6 +27,8 @@ for line in sys.stdin:
         if has('listens'): server = socket.create_server(('127.0.0.1', int(sys.argv[-1])))
     elif has('first-lack-a-port') and start <= 18:
         sys.exit('Address already in use')
+    elif has('typo-once') and start == 3:
+        typo
     elif body['type'] != 'echo':
         reply.update(type='error', code=10)
     else:
@@ -122,6 +124,14 @@ fn a_second_run_does_not_hide_a_crash() {
     run_in(root, "test -w echo --node-count 1 --time-limit 0.2 --rate 50 --bin ./node.py", 1);
     run_in(root, "clean --keep 1KB", 0);
     assert!(!page.exists());
+}
+
+#[test]
+fn a_line_about_a_port_does_not_excuse_a_later_mistake() {
+    let Some(root) = &prepare() else { return };
+    let output =
+        run_in(root, "test --task 1 --time-limit 2 --rate 50 --bin ./node.py -- names-port typo-once", 2);
+    assert!(output.contains("failed run: ") && output.contains("NameError"), "{output}");
 }
 
 #[test]

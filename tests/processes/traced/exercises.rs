@@ -74,11 +74,14 @@ fn bin_builds_each_program_of_the_project() {
     let below = root.join("below");
     fs::create_dir(&below).unwrap();
     let interpreted = format!("test --task 1 --bin {} -- out/echo", crate::support::interpreter().unwrap());
+    fs::write(root.join("start.py"), "exec(open('out/echo').read())").unwrap();
+    let module = interpreted.replace("out/echo", "-m start");
     for (folder, command) in [
         (root, "test --task 1 --bin out/echo"),
         (root, "grade --task 1 --bin out/{workload}"),
         (root, "explore -w echo --seeds 1 --shrink 0 --bin out/echo"),
         (root, &interpreted),
+        (root, &module),
         (&below, "test --task 1 --sim --bin ../out/echo"),
     ] {
         python(&root.join("sources/echo"), NODE);

@@ -376,7 +376,7 @@ fn a_note_names_the_plans_of_a_folder_that_do_not_run() {
     fs::write(root.join("saved/a.json"), SHORT_PLAN).unwrap();
     let commands = [
         "test --sim --plan saved --junit j.xml --bin ./node.py",
-        "explore -w echo --seeds 1 --regressions saved --junit j.xml",
+        "explore -w echo --seeds 1 --regressions saved --junit j.xml --bin ./node.py",
     ];
     for command in commands {
         assert!(!run_in(&root, command, 0).contains(" skips "));
@@ -681,6 +681,15 @@ fn merge_does_not_pass_shards_of_different_builds() {
     python(&root.join("node.py"), &format!("{NODE}# changed")).unwrap();
     assert_has(&search(2, "2.JSON", 2), "./1.json and ./2.JSON are results of different builds");
     search(1, "1.json", 0);
+
+    // A script counts behind any program, also without the permission to run it.
+    for (shard, text, status) in [(1, "a", 2), (2, "b", 2), (2, "a", 0)] {
+        fs::write(root.join("helper.py"), text).unwrap();
+        let words =
+            format!("explore -w echo --nemesis none --seeds 1 --shard {shard}/2 --summary {shard}.summary");
+        run_in(&root, &format!("{words} --bin ./node.py -- helper.py"), 0);
+        run_in(&root, if shard == 1 { "merge 1.summary" } else { "merge 1.summary 2.summary" }, status);
+    }
 }
 
 #[test]
@@ -867,7 +876,7 @@ fn a_search_saves_its_reduced_plan_and_runs_it_first() {
 
 #[test]
 fn a_search_skips_plans_that_ask_for_more_than_it_does() {
-    let root = folder("skipped");
+    let Some(root) = with_node("skipped") else { return };
     fs::create_dir(root.join("saved")).unwrap();
     let changes = [
         json!({}),
@@ -886,7 +895,9 @@ fn a_search_skips_plans_that_ask_for_more_than_it_does() {
         fs::write(root.join(format!("saved/{number}.json")), plan.to_string()).unwrap();
     }
 
-    let explore = |flags| run_in(&root, &format!("explore -w echo --seeds 1 --regressions saved {flags}"), 0);
+    let search = "explore -w echo --seeds 1 --regressions saved";
+    assert_has(&run_in(&root, search, 254), "--bin is missing");
+    let explore = |flags| run_in(&root, &format!("{search} --bin ./node.py {flags}"), 0);
     assert_has(&explore("--node-count 2 --latency 1 --nemesis none"), "1 ran, 7 skipped");
     assert_has(&explore("--nemesis partition --verbose"), "4 ran, 4 skipped\n  saved/2.json has another");
 }

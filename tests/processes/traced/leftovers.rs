@@ -46,16 +46,19 @@ fn a_note_names_the_files_of_an_earlier_test() {
     assert!(second.contains(&note), "{second}");
 }
 
-/// Runs `start.py` at `init`. If that sets `is_wrong`, each echo is wrong.
+/// Runs `start.py` at `init`. If that sets `is_wrong`, each echo and sum is wrong, or with 13, each echo gets that error.
 const STARTING_NODE: &str = r#"
 import json, os, sys
-is_wrong = False
+is_wrong, total = False, 0
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
     if body["type"] == "init": exec(open("start.py").read())
     response = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
-    if "echo" in body: response["echo"] = "other" if is_wrong else body["echo"]
+    if "echo" in body and is_wrong == 13: response.update(type="error", code=13)
+    elif body["type"] == "read": response["value"] = total + 1000 * is_wrong
+    elif body["type"] == "add": total += body["delta"]
+    elif "echo" in body: response["echo"] = "other" if is_wrong else body["echo"]
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": response}), flush=True)
 "#;
 
@@ -75,6 +78,7 @@ fn a_failure_is_unknown_only_if_a_node_has_read_an_old_file_that_it_changes() {
         ("open('state').read(); open('state', 'w')", 2),
         ("open('state', 'a').write('a'); open('state').read()", 2),
         ("open('state').read(); open('new', 'w').write('a'); os.rename('new', 'state')", 2),
+        ("file = open('state', 'r+'); file.read(); file.write('a'); file.flush()", 2),
         ("open('state').read()", 1),
         ("open('state', 'a').write('a')", 1),
         ("open('state', 'w').write('a'); open('state').read()", 1),
@@ -98,5 +102,22 @@ fn the_first_run_of_a_search_counts() {
         let output = run_in(root, &search, 2);
         assert!(output.contains("failed run: in the test before the first seed"), "{output}");
         run_in(root, &search, 0);
+    }
+}
+
+#[test]
+fn a_first_run_counts_with_a_high_sum_with_errors_and_after_an_old_file() {
+    let is_first = "not os.path.exists('cache'); open('cache', 'w')";
+    for (workload, start) in [
+        ("g-counter", format!("is_wrong = {is_first}")),
+        ("echo", "is_wrong = 13 * (not os.path.exists('cache')); open('cache', 'w')".to_owned()),
+        ("echo", "is_wrong = open('state').read() == 'old'; open('state', 'w')".to_owned()),
+    ] {
+        let Some(root) = &prepare(&start) else { return };
+        fs::write(root.join("state"), "old").unwrap();
+        // The times of files are coarse.
+        thread::sleep(Duration::from_millis(50));
+        let search = format!("explore --seeds 2 --jobs 1 --nemesis none {}", ECHO.replace("echo", workload));
+        assert!(run_in(root, &search, 2).contains("failed run: "), "{start}");
     }
 }

@@ -88,6 +88,8 @@ struct SoFar {
     seeds: BTreeSet<u64>,
     /// The seeds that have to run again, each with its last run.
     disturbed: BTreeMap<u64, Disturbed>,
+    /// The patterns of the reasons of the first runs that have a second one.
+    confirmed_reasons: BTreeSet<String>,
     combined: Combined,
     printed_gaps: Gaps,
     has_printed_notes: bool,

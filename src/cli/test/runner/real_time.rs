@@ -22,6 +22,7 @@ use crate::workbench::driver::admission::has_any_started;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::interrupt;
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::text::pattern::pattern;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::world::plan::Plan;
@@ -46,11 +47,11 @@ impl Runner<'_> {
         jobs: usize,
     ) -> io::Result<u8> {
         let status = self.run_rounds(job, subject, jobs);
-        // A run without a second one keeps its report only if it has a fault that no other report shows.
-        let has_failure = !self.decision().is_pass();
+        // A run without a second one keeps its report if it shows a fault that no other report has.
+        let mut reasons = mem::take(&mut self.so_far.confirmed_reasons);
         for (seed, run) in mem::take(&mut self.so_far.disturbed) {
             match &run.folder {
-                Some(folder) if run.shows_fault && !has_failure => {
+                Some(folder) if run.shows_fault && reasons.insert(pattern(&run.run.reason)) => {
                     print_note(&format_args!("{}; report: {}", run.describe(seed), page(folder)));
                 }
                 Some(folder) => drop(fs::remove_dir_all(folder)),
@@ -210,6 +211,7 @@ impl Runner<'_> {
     /// Returns the earlier run of a seed, whose report it moves into the `folder` of the last one.
     pub(super) fn take_first_run(&mut self, seed: u64, folder: &Path) -> Option<Disturbed> {
         let mut first = self.so_far.disturbed.remove(&seed)?;
+        self.so_far.confirmed_reasons.insert(pattern(&first.run.reason));
         let kept = folder.join(FIRST_RUN);
         // `messenger clean` may have removed it.
         first.run.report =

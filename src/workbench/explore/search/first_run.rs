@@ -12,6 +12,7 @@ use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::workload::properties;
 use crate::workbench::world::World;
@@ -75,8 +76,12 @@ pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<R
         Reason::Anomaly => !results.lacks_values(&world),
         reason => matches!(reason, Reason::Ended(Verdict::Invalid) | Reason::ProtocolError),
     };
-    let is_certain = |gap: &Gap| matches!(gap.kind(), GapKind::Exception | GapKind::WrongRefusal);
-    let has_failed = results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain);
+    let is_certain =
+        |gap: &Gap| matches!(gap.kind(), GapKind::Exception | GapKind::WrongRefusal | GapKind::FailedRun);
+    let has_unhandled_type =
+        || !world.workload().may_need_a_leader() && Handling::of(&world).gaps().iter().any(Gap::blocks_pass);
+    let has_failed =
+        results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain) || has_unhandled_type();
     has_failed.then(|| Run::new(world, results, output))
 }
 
