@@ -54,7 +54,7 @@ const PROGRAMMING_ERRORS: [&str; 40] = [
 const ABOUT_KEYS: [&str; 4] = ["AssertionError", "IndexError", "KeyError", "KeyNotFoundException"];
 
 /// Parts of the names of the types for a timeout, a broken connection or a cancelled task.
-const INTERRUPTIONS: [&str; 10] = [
+const INTERRUPTIONS: [&str; 11] = [
     "Timeout",
     ".timeout",
     "Connect",
@@ -64,6 +64,7 @@ const INTERRUPTIONS: [&str; 10] = [
     "EPIPE",
     "ETIMEDOUT",
     "Cancel",
+    "AbortError",
     "Interrupt",
 ];
 

@@ -154,6 +154,13 @@ impl Faults {
         fails
     }
 
+    /// Notes the sync of a file outside the data folder.
+    pub(super) fn note_stray_sync(&mut self, path: &Path) {
+        if self.error_rate > 0.0 {
+            self.stray_files.synced = path.canonicalize().ok();
+        }
+    }
+
     /// Draws what happens to a call that needs space. A short write has a count in this range.
     pub(super) fn draw_space(&mut self, short: Range<u64>) -> Space {
         if mem::take(&mut self.is_full) && self.error_rate > 0.0 {

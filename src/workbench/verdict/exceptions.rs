@@ -1,12 +1,14 @@
 //! The exceptions on stderr that a correct node does not write.
 //!
 //! It can write one that it has handled: after a [setback](super::setbacks), for an error of its disk, or for a missing
-//! file while it starts. The journal and the type of an exception decide that, and not its message.
+//! file while it starts. The journal and the type of an exception decide that, and not the words of its message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::calls::CallIndex;
+use super::gap::Gap;
+use super::gap_kind::GapKind;
 use super::logged::{Error, Origin, errors, group, stderr_by_node};
 use super::setbacks::Setbacks;
 use super::spans::Spans;
@@ -19,16 +21,71 @@ use crate::workbench::world::World;
 
 /// Returns the node and the time of each exception.
 pub(super) fn times(world: &World) -> BTreeSet<(usize, Instant)> {
-    unexcused(world).into_iter().map(|error| (error.node, error.at)).collect()
+    Unexplained::of(world).certain.into_iter().map(|error| (error.node, error.at)).collect()
 }
 
 /// Describes the first exception.
 pub(crate) fn describe(world: &World, names: &Names) -> Option<String> {
-    let groups = group(unexcused(world));
-    Some(groups.iter().min_by_key(|group| group.first.at)?.describe(names))
+    describe_first(Unexplained::of(world).certain, names)
 }
 
-fn unexcused(world: &World) -> Vec<Error> {
+/// Returns the gap of the first exception. It only warns if a call by a socket can explain each exception.
+pub(super) fn gap(world: &World, names: &Names) -> Option<Gap> {
+    let Unexplained { certain, unclear } = Unexplained::of(world);
+    describe_first(certain, names).map(|text| Gap::new(GapKind::Exception, text)).or_else(|| {
+        let text = describe_first(unclear, names)?;
+        Some(Gap::new(GapKind::UnclearException, format!("{text}; a failed call by a socket can explain it")))
+    })
+}
+
+fn describe_first(errors: Vec<Error>, names: &Names) -> Option<String> {
+    Some(group(errors).iter().min_by_key(|group| group.first.at)?.describe(names))
+}
+
+/// The exceptions that the journal does not explain.
+struct Unexplained {
+    certain: Vec<Error>,
+    /// The exceptions that a call by a socket can explain.
+    unclear: Vec<Error>,
+}
+
+impl Unexplained {
+    fn of(world: &World) -> Self {
+        let exceptions = candidates(world);
+        if exceptions.iter().all(|error| error.origin == Some(Origin::Program)) {
+            return Self { certain: exceptions, unclear: Vec::new() };
+        }
+
+        let index = CallIndex::of(world);
+        let (mut by_node, mut used_calls) = (BTreeMap::new(), BTreeMap::new());
+        let (explained, mut others): (Vec<_>, Vec<_>) = exceptions.into_iter().partition(|error| {
+            let setbacks =
+                by_node.entry(error.node).or_insert_with(|| Setbacks::of(world, &index, error.node));
+            let used_calls = used_calls.entry((error.node, error.identity())).or_default();
+            setbacks.explain(error, used_calls)
+        });
+
+        // After its limit, the journal shows no setbacks. An exception can repeat a handled one, or follow a call of its node.
+        if let Some(last) = world.journal().entries().last().filter(|_| !world.journal().is_complete()) {
+            let handled: BTreeSet<_> = explained.iter().map(Error::identity).collect();
+            others.retain(|error| {
+                let may_be_of_call =
+                    error.origin == Some(Origin::ProgramOrCall) && has_calls(world, error.node);
+                let repeats =
+                    error.at + world.answer_within() >= last.sent && handled.contains(&error.identity());
+                !(repeats || (may_be_of_call && error.at >= last.sent))
+            });
+        }
+
+        let (unclear, certain) = others.into_iter().partition(|error| {
+            error.origin.is_some_and(|origin| by_node[&error.node].may_be_of_socket(origin, error.at))
+        });
+        Self { certain, unclear }
+    }
+}
+
+/// Returns the exceptions that neither their type, a fault of the disk nor the start of their node explains.
+fn candidates(world: &World) -> Vec<Error> {
     let lines = stderr_by_node(world);
     let disk_faults: BTreeMap<_, _> =
         world.settings().node_numbers().map(|node| (node, disk_fault_times(world, node))).collect();
@@ -42,28 +99,7 @@ fn unexcused(world: &World) -> Vec<Error> {
             !starts.iter().any(|(node, lines)| *node == error.node && lines.contains(&error.line))
         });
     }
-    if exceptions.iter().all(|error| error.origin == Some(Origin::Program)) {
-        return exceptions;
-    }
-
-    let index = CallIndex::of(world);
-    let mut by_node = BTreeMap::new();
-    let (explained, mut others): (Vec<_>, Vec<_>) = exceptions.into_iter().partition(|error| {
-        let setbacks = by_node.entry(error.node).or_insert_with(|| Setbacks::of(world, &index, error.node));
-        error.origin.is_some_and(|origin| setbacks.explain(origin, error.at))
-    });
-
-    // After its limit, the journal shows no setbacks. An exception can repeat a handled one, or follow a call of its node.
-    if let Some(last) = world.journal().entries().last().filter(|_| !world.journal().is_complete()) {
-        let handled: BTreeSet<_> = explained.iter().map(Error::identity).collect();
-        others.retain(|error| {
-            let may_be_of_call = error.origin == Some(Origin::ProgramOrCall) && has_calls(world, error.node);
-            let repeats =
-                error.at + world.answer_within() >= last.sent && handled.contains(&error.identity());
-            !(repeats || (may_be_of_call && error.at >= last.sent))
-        });
-    }
-    others
+    exceptions
 }
 
 fn has_calls(world: &World, node: usize) -> bool {

@@ -52,6 +52,8 @@ pub(crate) enum GapKind {
     IdleFault,
     /// A response to a client that Maelstrom would have closed.
     LateResponse,
+    /// An exception that only a call by a socket can explain. The journal lacks such calls.
+    UnclearException,
     /// An effect that no operation has shown, such as `a write`.
     Unobserved,
     /// A kind of fault that `--nemesis` names, and that no seed of a search had.
@@ -124,6 +126,7 @@ impl GapKind {
             Self::DifferentPrograms => (BlocksPass, LastLine, Lack, "different programs: "),
 
             Self::LateResponse => (Warns, Test, Event, "late response: "),
+            Self::UnclearException => (Warns, Test, Event, "unclear exception: "),
             Self::Unobserved => (Warns, Test, Lack, "never observed: "),
             Self::MissedFault => (Warns, LastLine, Lack, "never injected: "),
             Self::IdleFault | Self::FewSeeds => (Warns, LastLine, Lack, ""),

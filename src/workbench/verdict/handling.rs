@@ -14,6 +14,7 @@ use super::excuses::{Excuses, Faults, can_have_followers, first_election, is_dur
 use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::hung::{Hung, NODES_MAX, is_contending, may_be_of_machine};
+use crate::wire::error::ErrorCode;
 use crate::workbench::text::format::list_at_most;
 use crate::workbench::world::{EndedRequest, RequestEnd, World, is_served};
 
@@ -159,6 +160,8 @@ fn count_evidence(
     let last_served: BTreeMap<_, _> = served.map(|one| (one.node, one.interval.invoked)).collect();
     let is_follower = |request: &EndedRequest| {
         can_have_followers(world)
+            && !(request.error_code() == Some(ErrorCode::CRASH)
+                && world.workload().properties().needs_each_node)
             && last_served.get(&request.node).is_none_or(|&at| at < request.interval.invoked)
     };
     let index = LazyCell::new(|| CallIndex::of(world));

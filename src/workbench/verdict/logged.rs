@@ -175,8 +175,12 @@ impl Stderr<'_> {
             });
         }
 
-        let is_exception = excerpt.is_exception() && !excerpt.is_handled();
-        let exception = is_exception.then(|| ExceptionType::of_excerpt(excerpt));
+        // A later exception of Python hides the one that it handles, unless that one is a mistake.
+        let exception = excerpt
+            .is_exception()
+            .then(|| ExceptionType::of_excerpt(excerpt))
+            .filter(|kind| !excerpt.is_handled() || (kind.is_programming_error() && !kind.is_about_key()));
+        let is_exception = exception.is_some();
         // A trace of the JVM can be longer than the excerpt.
         let with_whole_trace = Excerpt { after: &self.lines[line + 1..], ..excerpt };
         if exception.is_some_and(ExceptionType::defers_to_cause) && with_whole_trace.is_wrapper() {
@@ -229,6 +233,11 @@ pub(super) struct Error {
 }
 
 impl Error {
+    /// The last integer of the text, such as the key of a `KeyError`.
+    pub(super) fn last_integer(&self) -> Option<i64> {
+        self.text.rsplit(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
+    }
+
     /// What errors have in common that differ only in their values.
     pub(super) fn identity(&self) -> impl Ord + use<> {
         (self.class, pattern(&self.text), self.place.clone())

@@ -2,11 +2,15 @@
 //!
 //! A line of stderr names no request. If the node's next response is error 13, the exception belongs to that request, and
 //! only a failure during that request explains it. Any other exception can also belong to work in the background.
+//!
+//! The journal does not show when a call without a response times out. So each such call explains one exception.
+
+use std::collections::BTreeSet;
 
 use super::calls::CallIndex;
 use super::calls::body::field;
 use super::excuses::recovery_time;
-use super::logged::Origin;
+use super::logged::{Error, Origin};
 use super::reach::{has_unseen_calls, reached_nodes};
 use super::spans::Spans;
 use crate::time::{Duration, Instant};
@@ -31,18 +35,28 @@ pub(super) struct Setbacks {
     reaction: Duration,
     /// Maximum time for which a line about a key can be late.
     delay_max: Duration,
+    was_busy: bool,
     /// In the order of their sending.
     responses: Vec<Response>,
     faults: Spans,
     /// The node can handle a failed call or refuse a request.
     failures: Spans,
+    /// The times at which each call without a response can time out, in order. `failures` omits them.
+    unanswered: Vec<Wait>,
+    /// Whether the node can have calls by sockets, which the journal lacks.
+    has_socket_calls: bool,
     /// The node refuses a request with an error about a key, or has just got such an error.
     key_refusals: Spans,
     key_errors: Spans,
+    /// The `in_reply_to` and the arrival of each response to the node.
+    arrivals: BTreeSet<(i64, Instant)>,
     /// A call has just got an error, or can time out. The calls of requests that succeed are left out.
     fatal_errors: Spans,
-    fatal_waits: Spans,
+    fatal_waits: Vec<Wait>,
 }
+
+/// The first and the last time at which a node can log the timeout of a call.
+type Wait = (Instant, Instant);
 
 /// A response of the node.
 struct Response {
@@ -81,44 +95,76 @@ impl Setbacks {
             Some((ended, call.result.as_ref().map_or(ended + BACKOFF_MAX, |result| result.sent + reaction)))
         };
         let wait = |call: &Call| call.wait(is_real_time);
-        // The journal lacks the calls by sockets.
-        let of_sockets = has_socket_calls(world).then_some((Instant::START, Instant::END));
-        let of_calls = calls.iter().filter_map(after_error).chain(calls.iter().map(wait));
+        let (answered, unanswered): (Vec<_>, Vec<_>) = calls.iter().partition(|call| call.ended.is_some());
+        let of_calls = calls.iter().filter_map(after_error).chain(answered.into_iter().map(wait));
         let fatal =
             || calls.iter().filter(|call| call.result.as_ref().is_none_or(|result| result.code.is_some()));
 
         Self {
+            was_busy: world.was_machine_busy(),
             reaction,
             delay_max: if is_real_time { BACKOFF_MAX } else { Duration::ZERO },
             faults: fault_times(world, node, reaction),
-            failures: refusals(is_refusal).chain(of_calls).chain(of_sockets).collect(),
+            failures: refusals(is_refusal).chain(of_calls).collect(),
+            unanswered: unanswered.into_iter().map(wait).collect(),
+            has_socket_calls: has_socket_calls(world),
             key_refusals: refusals(is_about_key).collect(),
             key_errors: calls
                 .iter()
                 .filter(|call| call.code.is_some_and(is_about_key))
                 .filter_map(error)
                 .collect(),
+            arrivals: arrivals(entries, node),
             fatal_errors: fatal().filter_map(error).collect(),
             fatal_waits: fatal().map(wait).collect(),
             responses,
         }
     }
 
-    /// Whether a correct node can have written an exception at this time.
-    pub(super) fn explain(&self, origin: Origin, at: Instant) -> bool {
+    /// Whether a correct node can have written an exception.
+    ///
+    /// `used_calls` counts the calls without a response that cannot explain a further exception with the same text.
+    pub(super) fn explain(&self, error: &Error, used_calls: &mut usize) -> bool {
+        let (Some(origin), at) = (error.origin, error.at) else { return true };
         match (origin, self.crashed_request(at)) {
             (Origin::Program, _) => false,
             (Origin::ProgramOrKey, None) => {
                 let since = self.earliest_event(at);
-                self.key_refusals.overlap(since, at) || self.key_errors.overlap(since, at)
+                // Nodes of `lin-kv` refuse all the time, so an earlier refusal counts only with a cause for the delay.
+                let is_delayed = self.was_busy || self.faults.contain(at);
+                error.last_integer().is_some_and(|id| self.has_got_response(id, since, at))
+                    || self.key_refusals.contain(at)
+                    || self.key_errors.overlap(since, at)
+                    || (self.key_refusals.overlap(since, at) && is_delayed)
             }
             // Another request can have crashed at the same time.
             (Origin::ProgramOrKey, Some(since)) => {
                 self.has_failure(since, at) && self.key_refusals.contain(at)
             }
-            (Origin::ProgramOrCall, None) => self.failures.contain(at) || self.faults.contain(at),
+            (Origin::ProgramOrCall, None) => {
+                self.failures.contain(at) || self.faults.contain(at) || self.use_unanswered(at, used_calls)
+            }
             (Origin::ProgramOrCall, Some(since)) => self.has_failure(since, at),
         }
+    }
+
+    /// Whether a failed call by a socket can have caused an exception.
+    pub(super) fn may_be_of_socket(&self, origin: Origin, at: Instant) -> bool {
+        self.has_socket_calls && origin == Origin::ProgramOrCall && self.crashed_request(at).is_none()
+    }
+
+    /// Whether a response to this id has just arrived. After a timeout or a duplicate, the table of calls lacks the id.
+    fn has_got_response(&self, id: i64, since: Instant, at: Instant) -> bool {
+        let last = self.arrivals.range((id, Instant::START)..=(id, at)).next_back();
+        last.is_some_and(|&(_, arrived)| arrived + self.reaction >= since)
+    }
+
+    /// Uses the first remaining call that can time out at this time. Returns whether there is one.
+    fn use_unanswered(&self, at: Instant, used_calls: &mut usize) -> bool {
+        let next = self.unanswered.partition_point(|&(_, last)| last < at).max(*used_calls);
+        let is_due = self.unanswered.get(next).is_some_and(|&(first, _)| first <= at);
+        *used_calls = next + usize::from(is_due);
+        is_due
     }
 
     /// Returns the earliest time of the event that a line is about. A fault or a busy machine can delay the line.
@@ -140,7 +186,9 @@ impl Setbacks {
 
     /// Whether a call or a fault can have made a request fail between its arrival and its exception.
     fn has_failure(&self, since: Instant, at: Instant) -> bool {
-        let can_time_out = since + TIMEOUT_MIN <= at && self.fatal_waits.contain(at);
+        let earlier_calls = self.fatal_waits.partition_point(|&(first, _)| first < since + TIMEOUT_MIN);
+        let mut waits = self.fatal_waits[earlier_calls..].iter().take_while(|&&(first, _)| first <= at);
+        let can_time_out = waits.any(|&(_, last)| at <= last);
         can_time_out || self.fatal_errors.overlap(since, at) || self.faults.overlap(since, at)
     }
 }
@@ -173,7 +221,7 @@ impl Call {
     }
 
     /// Returns the times at which the node can log a timeout of the call.
-    fn wait(&self, is_real_time: bool) -> (Instant, Instant) {
+    fn wait(&self, is_real_time: bool) -> Wait {
         let last = match self.ended {
             None => self.sent + TIMEOUT_MAX,
             // A slow response can overtake the line about its timeout.
@@ -184,6 +232,12 @@ impl Call {
         };
         (self.sent + TIMEOUT_MIN, last)
     }
+}
+
+fn arrivals(entries: &[Entry], node: usize) -> BTreeSet<(i64, Instant)> {
+    let received = entries.iter().filter(|entry| entry.dest.node() == Some(node));
+    let responses = received.filter_map(|entry| Some((entry.parse_header().in_reply_to?, entry)));
+    responses.flat_map(|(id, entry)| entry.received.iter().map(move |&at| (id, at))).collect()
 }
 
 /// Whether nodes have used sockets to reach each other or another program.

@@ -6,7 +6,7 @@ use crate::support::{interpreter, messenger, numbered_folder, run_text};
 
 /// A set. Its first argument says how it keeps and shares its elements. It always has a log and a port for metrics.
 const NODE: &str = r#"
-import json, os, socket, sys
+import json, mmap, os, socket, sys
 mode, elements, ports = sys.argv[1], set(), []
 metrics = socket.create_server(("127.0.0.1", 0))
 link = socket.socket(type=socket.SOCK_DGRAM)
@@ -21,11 +21,15 @@ for line in sys.stdin:
     if body["type"] == "init":
         peers = [name for name in body["node_ids"] if name != me]
         log = open(me + ".log", "a+")
-        path = os.path.join("." if mode == "stray" else os.environ["MESSENGER_DATA"], me + ".json")
+        path = os.path.join("." if mode in ("stray", "mapped", "stray-synced") else os.environ["MESSENGER_DATA"], me + ".json")
         if os.path.exists(path):
-            elements.update(json.load(open(path)))
+            file = open(path, "r+")
+            elements.update(json.loads(mmap.mmap(file.fileno(), 0)[:] if mode == "mapped" else file.read()))
         for peer in peers:
             send(peer, type="port", port=link.getsockname()[1])
+            send(peer, type="beat")
+    elif body["type"] == "beat":
+        pass
     elif body["type"] == "port":
         ports.append(body["port"])
     elif body["type"] == "copy":
@@ -35,13 +39,15 @@ for line in sys.stdin:
         with open(path + ".new", "w") as file:
             json.dump(list(elements), file)
         os.rename(path + ".new", path)
+        for peer in peers:
+            send(peer, type="beat")
         if mode == "udp":
             for port in ports:
                 link.sendto(b"%d" % body["element"], ("127.0.0.1", port))
         else:
             for peer in peers:
                 send(peer, type="copy", elements=list(elements))
-        if mode == "synced":
+        if mode.endswith("synced"):
             os.fsync(os.open(path, os.O_RDONLY))
     else:
         try:
@@ -75,7 +81,16 @@ fn state_outside_the_data_folder_bypasses_a_power_loss_but_a_log_does_not() {
         stray.contains("bypassed fault: after a power loss, n0 read") && stray.contains("n0.json"),
         "{stray}"
     );
+    assert!(run("mapped", 2).unwrap().contains("bypassed fault: after a power loss"));
     run("synced", 0);
+}
+
+#[test]
+fn a_synced_file_outside_the_data_folder_bypasses_a_disk_error_but_a_log_does_not() {
+    let run = |mode, status| test(mode, "--sim --node-count 1", "disk-error 1 n0 at 1s for 1s", status);
+    let Some(stray) = run("stray-synced", 2) else { return };
+    assert!(stray.contains("bypassed fault: during a disk error, n0 synced"), "{stray}");
+    run("stray", 0);
 }
 
 #[test]

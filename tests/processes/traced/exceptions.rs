@@ -14,12 +14,16 @@ def log(error):
 def miss():
     send('lin-kv', type='read', key='none', msg_id=next(ids))
     input()
+def lose(): send('lin-kv', type='read', key='none', msg_id=next(ids))
 def crash(error):
     log(error)
     response.update(type='error', code=13)
 for number, line in enumerate(sys.stdin):
     message = json.loads(line)
     body = message['body']
+    if 'in_reply_to' in body:
+        if 'late' in globals(): log(KeyError(body['in_reply_to'] + late))
+        continue
     response = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'], echo=body.get('echo'))
     if body['type'] == 'echo': exec(open('handler.py').read())
     send(message['src'], **response)
@@ -65,6 +69,49 @@ fn a_failed_call_explains_an_exception_of_its_request() {
 fn a_fault_explains_an_exception_only_while_it_is_active() {
     let fault = "--fault pause_n0_at_0.2s_for_0.3s";
     assert_gap("if number == 20: crash(ValueError('bug'))", fault, "ValueError: bug");
+}
+
+#[test]
+fn a_call_without_a_response_explains_one_exception_and_no_crash_of_a_later_request() {
+    let fault = "--fault service_1_at_0.1s_for_0.4s";
+    let with = |code: &str| format!("if number == 1: miss()\nif number == 6: lose()\n{code}");
+    summary(&with("if number == 30: log(RuntimeError('no response'))"), fault, 0);
+    assert_gap(&with("if number > 30: log(ValueError('bug'))"), fault, "ValueError: bug");
+    assert_gap(
+        &with("if number == 30: time.sleep(0.01); crash(ValueError('bug'))"),
+        fault,
+        "ValueError: bug",
+    );
+}
+
+#[test]
+fn a_response_explains_only_the_key_error_of_its_id() {
+    let write = "send('lin-kv', type='write', key=1, value=1, msg_id=next(ids))";
+    summary(&format!("late = 0; {write}"), "--strict", 0);
+    assert_gap(&format!("late = 1000; {write}"), "", "KeyError: 1001");
+}
+
+#[test]
+fn a_refusal_does_not_hide_the_mistake_that_it_wraps() {
+    let wrapping = |code: &str| {
+        format!(
+            "try:\n  try: {code}\n  except Exception as error: raise OSError('busy') from error\n\
+             except OSError: traceback.print_exc(); response.update(type='error', code=0)"
+        )
+    };
+    assert_gap(&wrapping("number != 5 or typo"), "", "NameError");
+    summary(&wrapping("number != 5 or {}['key']"), "", 0);
+}
+
+#[test]
+fn an_exception_beside_sockets_is_a_warning_unless_its_request_crashes() {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = server.local_addr().unwrap().port();
+    let connect =
+        format!("import socket\nif number == 1: link = socket.create_connection(('127.0.0.1', {port}))");
+    let Some(output) = summary(&format!("{connect}\nlog(ValueError('bug'))"), "", 0) else { return };
+    assert!(output.contains("unclear exception: on stderr of n0"), "{output}");
+    assert_gap(&format!("{connect}\nif number == 5: crash(ValueError('bug'))"), "", "ValueError: bug");
 }
 
 #[test]

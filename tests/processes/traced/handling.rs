@@ -8,8 +8,8 @@ use serde_json::json;
 use super::gaps::{assert_gap, stdout, write_suite};
 use crate::support::{numbered_folder, python};
 
-/// A counter whose sum is at n0. The first argument is the response of n1 to `add`: `ok`, `none` or an error code. While
-/// the second argument's `.txt` file has lines, each start of n1 removes one and ignores `add`.
+/// A counter whose sum is at n0. The first argument is the response of n1 to `add`: `ok`, `none` or an error code,
+/// which after `later` starts with the second request. While the second argument's `.txt` file has lines, each start of n1 removes one and ignores `add`.
 const NODE: &str = "
 import json, sys
 def send(dest, **body):
@@ -27,6 +27,9 @@ for line in sys.stdin:
                 file.truncate(max(left - 1, 0))
             code = 'none' if left else 'ok'
         reply(message)
+    elif body['type'] == 'add' and me == 'n1' and code.startswith('later'):
+        code = code[5:]
+        send('n0', type='forward', request=message)
     elif body['type'] == 'add' and me == 'n1' and code != 'ok':
         if code != 'none': reply(message, type='error', code=int(code))
     elif body['type'] == 'done':
@@ -83,11 +86,13 @@ fn a_node_that_refuses_each_add_fails_only_a_task() {
         assert!(output.contains("n1 accepted no add"), "{output}");
     }
 
+    assert!(stdout(root, &format!("{} later11", task(10)), "", 1).contains("n1 accepted no further add"));
+
     // A node need not be ready in a short test.
     stdout(root, &format!("{} 11", task(3)), "", 0);
 }
 
-/// Registers at n0. The other nodes respond with error 13. With `locks`, a `cas` that would succeed hangs after 200
+/// Registers or logs at n0. The other nodes respond with error 13. With `locks`, a `cas` that would succeed hangs after 200
 /// requests.
 const REGISTERS: &str = "
 import json, sys
@@ -99,6 +104,11 @@ for count, line in enumerate(sys.stdin):
     reply = dict(type=kind + '_ok', in_reply_to=body['msg_id'])
     if kind == 'init': pass
     elif message['dest'] != 'n0': reply.update(type='error', code=13)
+    elif kind == 'send':
+        reply['offset'] = len(values.setdefault(key, []))
+        values[key].append([reply['offset'], body['msg']])
+    elif kind == 'poll': reply['msgs'] = {key: values.get(key, [])[start:] for key, start in body['offsets'].items()}
+    elif kind.endswith('offsets'): reply.update({'offsets': {}} if 'keys' in body else {})
     elif kind == 'write': values[key] = body['value']
     elif key not in values: reply.update(type='error', code=20)
     elif kind == 'read': reply['value'] = values[key]
@@ -123,6 +133,11 @@ fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
     let test = "test -w lin-kv --node-count 2 --concurrency 4n --rate 100 --time-limit 2 --seed 1";
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 0);
     assert!(output.contains("never observed: a handled write at n1"), "{output}");
+
+    // In `kafka`, each node has to serve.
+    let test = test.replace("lin-kv", "kafka");
+    let output = stdout(root, &format!("{test} {BIN} correct"), "", 2);
+    assert!(output.contains("never handled: send at n1"), "{output}");
 }
 
 #[test]

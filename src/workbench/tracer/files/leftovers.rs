@@ -2,8 +2,8 @@
 //!
 //! Such a file is older than the test, and a node may create or replace it. A file that nodes only read is an input.
 //!
-//! The note names a file that has data from before the test, if a node renames or replaces it, or opens it with `O_CREAT` or
-//! `O_TRUNC`. `__pycache__` and the results of a build at the start get no note, and neither does a test in real time.
+//! The note names a file that has data from before the test, if a node writes, renames or replaces it, or opens it with
+//! `O_CREAT` or `O_TRUNC`. `__pycache__` and the results of a build at the start get no note, and neither does a test in real time.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

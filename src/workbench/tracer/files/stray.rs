@@ -1,7 +1,7 @@
-//! Finds state that a node keeps outside its data folder, where a power loss does not reach it.
+//! Finds state that a node keeps outside its data folder, where the faults of its disk do not reach it.
 //!
 //! A file has state if the node writes it before a power loss, and reads it afterwards. A node does not read its log, and a
-//! runtime fills its caches before the node reads its stdin.
+//! runtime fills its caches before the node reads its stdin. A file that the node syncs has state too.
 
 use std::collections::HashSet;
 use std::fs::Metadata;
@@ -24,6 +24,8 @@ pub(crate) struct StrayFiles {
     survivors: HashSet<Identity>,
     /// A survivor that it has read.
     pub(crate) recovered: Option<PathBuf>,
+    /// A file that it has synced during a disk error.
+    pub(crate) synced: Option<PathBuf>,
 }
 
 impl StrayFiles {

@@ -42,6 +42,7 @@ impl Node {
             DiskCall::OpenElsewhere => self.threads[index].progress.disk_call = Some(Unfinished::Open),
             DiskCall::SyncElsewhere(files) => {
                 for path in &files {
+                    self.faults.note_stray_sync(path);
                     self.faults.disk.as_mut()?.assume_durable(path);
                 }
             }

@@ -73,6 +73,7 @@ impl Node {
             (libc::SYS_pread64 | libc::SYS_preadv | libc::SYS_preadv2, _) => {
                 return self.note_read(index, call);
             }
+            (libc::SYS_pwrite64 | libc::SYS_ftruncate, _) => return self.note_write(index, call),
             _ => &[],
         };
         for &(folder, path, flags) in paths {
@@ -91,6 +92,14 @@ impl Node {
     pub(super) fn note_read(&self, index: usize, call: &Call) {
         if let Ok(file) = fs::metadata(paths::of_descriptor(self.threads[index].tid, int(call.args()[0]))) {
             self.leftovers.note_read(&file);
+        }
+    }
+
+    /// Notes a change of an open file. The tracer does not see an `open` that can neither create nor truncate.
+    fn note_write(&self, index: usize, call: &Call) {
+        let path = paths::of_descriptor(self.threads[index].tid, int(call.args()[0]));
+        if let Ok(file) = fs::metadata(&path) {
+            self.note_if_left(&path, &file);
         }
     }
 
@@ -116,19 +125,20 @@ impl Node {
     }
 
     /// Notes a read or a write of a file outside the data folder, in a test with power losses.
-    pub(super) fn note_stray_file(&mut self, index: usize, call: &Call) {
+    pub(crate) fn note_stray_file(&mut self, index: usize, call: &Call) {
         let is_write = match call.number() {
             libc::SYS_write
             | libc::SYS_writev
             | libc::SYS_pwrite64
             | libc::SYS_pwritev
             | libc::SYS_pwritev2 => true,
-            number if READS.contains(&number) => false,
+            number if number == libc::SYS_mmap || READS.contains(&number) => false,
             _ => return,
         };
         let can_matter =
             if is_write { self.effort.has_started } else { self.faults.stray_files.has_survivors() };
-        let (tid, fd) = (self.threads[index].tid, int(call.args()[0]));
+        let fd_index = if call.number() == libc::SYS_mmap { 4 } else { 0 };
+        let (tid, fd) = (self.threads[index].tid, int(call.args()[fd_index]));
         if self.faults.disk.is_none() || !can_matter || fd <= libc::STDERR_FILENO {
             return;
         }
@@ -198,6 +208,7 @@ impl Node {
 
     /// `write` and `writev` for a regular file.
     pub(super) fn write_file(&mut self, index: usize, call: &Call) -> Action {
+        self.note_write(index, call);
         self.threads[index].progress.writes_file = true;
         Action::Observe(*call)
     }

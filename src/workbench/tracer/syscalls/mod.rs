@@ -65,7 +65,6 @@ impl Node {
         self.count_sleeps(index, &call);
         self.connections.note_call(self.threads[index].tid, &call, &self.sockets);
         self.note_leftovers(index, &call);
-        self.note_stray_file(index, &call);
         let syscall = table::find(&call);
         let deadline = match self.effort.count_call() {
             Some(delay) => Some(self.clock + delay),

@@ -1,6 +1,6 @@
-//! The requirement of each task without a leader: no node refuses all operations of a kind.
+//! The requirement of each task without a leader: no node keeps refusing the operations of a kind.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::workbench::history::{ErrorKind, Names};
 use crate::workbench::verdict::excuses::{Excuses, Faults, recovery_time};
@@ -10,14 +10,15 @@ use crate::workbench::world::{RequestEnd, World};
 /// Minimum refusals without an excuse. A test with a low rate and faults has few more for each node.
 const REFUSALS_MIN: usize = 5;
 
-/// Describes a node that accepts no operation of a kind, even after its start and without a fault.
+/// Describes a node that refuses a kind of operation from some time on, for longer than a recovery and without a fault.
 pub(super) fn of_each_request(world: &World, names: &Names) -> Option<String> {
     if world.workload().may_need_a_leader() {
         return None;
     }
     let history = world.history();
     let successes = history.iter().filter(|invocation| invocation.answer().is_some());
-    let accepted: BTreeSet<_> = successes.map(|success| (success.node, success.operation.f)).collect();
+    let last_accepted: BTreeMap<_, _> =
+        successes.map(|success| ((success.node, success.operation.f), success.interval.invoked)).collect();
 
     let excuses = Excuses::new(Faults::OfTest(world), world.settings());
     let mut refusals = BTreeMap::<_, Vec<_>>::new();
@@ -26,7 +27,7 @@ pub(super) fn of_each_request(world: &World, names: &Names) -> Option<String> {
         let key = (invocation.node, invocation.operation.f);
         // The gap `never handled` covers the other errors.
         if RequestEnd::Error(code).is_handled()
-            && !accepted.contains(&key)
+            && last_accepted.get(&key).is_none_or(|&at| at < invocation.interval.invoked)
             && !excuses.has_fault(invocation.node, invocation.interval, Some(code))
             && !may_be_of_machine(world, invocation.interval)
         {
@@ -34,12 +35,17 @@ pub(super) fn of_each_request(world: &World, names: &Names) -> Option<String> {
         }
     }
 
-    let started = history.first()?.interval.invoked + recovery_time(world.settings());
+    let start = history.first()?.interval.invoked;
     refusals.into_iter().find_map(|((node, kind), refusals)| {
         let (&(first, code), (last, _)) = refusals.first().zip(refusals.last())?;
-        (refusals.len() >= REFUSALS_MIN && last.interval.invoked >= started).then(|| {
+        let (since, which) = match last_accepted.get(&(node, kind)) {
+            Some(_) => (first.interval.invoked, "no further"),
+            None => (start, "no"),
+        };
+        let is_lasting = last.interval.invoked >= since + recovery_time(world.settings());
+        (refusals.len() >= REFUSALS_MIN && is_lasting).then(|| {
             format!(
-                "n{node} accepted no {kind}: it refused {} without a fault, first with error {} at {}; in this task, each \
+                "n{node} accepted {which} {kind}: it refused {} without a fault, first with error {} at {}; in this task, each \
                  node has to accept them",
                 refusals.len(),
                 code.0,

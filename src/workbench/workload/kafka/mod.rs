@@ -69,6 +69,7 @@ impl Workload for Kafka {
             keeps_client_after: &["assign"],
             order: Order::Ignored,
             copies_results: true,
+            needs_each_node: true,
             ..Properties::default()
         }
     }
