@@ -19,10 +19,7 @@ const LOG_MAX: u64 = 1 << 20;
 /// Time after the last response of a turn in which a duplicate is still detected.
 const LINGER_TIME: Duration = Duration::from_millis(50);
 
-/// After this many rounds of a comparison, a long round follows. It shows work that a process starts late, as on a timer.
-const SHORT_ROUNDS_MIN: u32 = 10;
-
-/// The time limit, divided by the length of that round.
+/// The time limit, divided by the length of a comparison's long round. That shows work which starts late, as on a timer.
 const LONG_ROUND_DIVISOR: u32 = 3;
 
 /// The default rates, as fractions of the [`rate_limit`].
@@ -63,7 +60,7 @@ pub(super) fn run(
     }
 
     let mut programs = runners.iter_mut().map(Runner::finish).collect::<io::Result<Vec<_>>>()?;
-    if runners.len() > 1 && settings.rounds >= SHORT_ROUNDS_MIN {
+    if runners.len() > 1 && settings.rounds > LONG_ROUND_DIVISOR && !settings.loads.is_empty() {
         for (runner, program) in runners.iter_mut().zip(&mut programs) {
             if let Some(failure) = runner.try_turn(settings.time_limit / LONG_ROUND_DIVISOR)? {
                 return Ok(Err(failure));
