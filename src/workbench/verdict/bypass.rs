@@ -46,7 +46,7 @@ fn by_sockets(world: &World) -> Option<String> {
         && !waits.has_outside_connection
         && shares_silently(world, window.from)
     {
-        "nodes have open sockets, and shared their state without a message on stdout"
+        "nodes have open sockets, and shared their state outside their messages on stdout"
     } else {
         return None;
     };

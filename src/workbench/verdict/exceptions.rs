@@ -29,12 +29,15 @@ pub(crate) fn describe(world: &World, names: &Names) -> Option<String> {
     describe_first(Unexplained::of(world).certain, names)
 }
 
-/// Returns the gap of the first exception. It only warns if a call by a socket can explain each exception.
+/// Returns the gap of the first exception. It only warns if an unseen failure can explain each exception.
 pub(super) fn gap(world: &World, names: &Names) -> Option<Gap> {
     let Unexplained { certain, unclear } = Unexplained::of(world);
     describe_first(certain, names).map(|text| Gap::new(GapKind::Exception, text)).or_else(|| {
         let text = describe_first(unclear, names)?;
-        Some(Gap::new(GapKind::UnclearException, format!("{text}; a failed call by a socket can explain it")))
+        Some(Gap::new(
+            GapKind::UnclearException,
+            format!("{text}; a call over a socket or without a response can explain it"),
+        ))
     })
 }
 
@@ -45,7 +48,7 @@ fn describe_first(errors: Vec<Error>, names: &Names) -> Option<String> {
 /// The exceptions that the journal does not explain.
 struct Unexplained {
     certain: Vec<Error>,
-    /// The exceptions that a call by a socket can explain.
+    /// The exceptions that an [unseen failure](Setbacks::may_be_unseen) can explain.
     unclear: Vec<Error>,
 }
 
@@ -78,7 +81,7 @@ impl Unexplained {
         }
 
         let (unclear, certain) = others.into_iter().partition(|error| {
-            error.origin.is_some_and(|origin| by_node[&error.node].may_be_of_socket(origin, error.at))
+            error.origin.is_some_and(|origin| by_node[&error.node].may_be_unseen(origin, error.at))
         });
         Self { certain, unclear }
     }

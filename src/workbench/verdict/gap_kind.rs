@@ -52,7 +52,7 @@ pub(crate) enum GapKind {
     IdleFault,
     /// A response to a client that Maelstrom would have closed.
     LateResponse,
-    /// An exception that only a call by a socket can explain. The journal lacks such calls.
+    /// An exception that only a failure outside the journal can explain, such as a call over a socket.
     UnclearException,
     /// An effect that no operation has shown, such as `a write`.
     Unobserved,

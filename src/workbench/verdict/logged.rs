@@ -190,6 +190,8 @@ impl Stderr<'_> {
         let excerpt = Excerpt { line: without_cause(excerpt.line), ..excerpt };
         let class = classify(excerpt.line, exception, place.is_some())?;
         let origin = exception.and_then(|kind| origin(excerpt.line, kind, place.is_some()));
+        // A handler can catch the `TypeError` of a missing value, and raise its refusal.
+        let origin = origin.map(|origin| if excerpt.is_handled() { Origin::ProgramOrKey } else { origin });
 
         // If `main` returns or unwraps an error of the durable log, Rust's own text only refers to the logged line.
         let text = text(excerpt);

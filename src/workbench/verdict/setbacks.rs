@@ -27,6 +27,9 @@ const REAL_REACTION_MAX: Duration = Duration::from_millis(100);
 const TIMEOUT_MIN: Duration = Duration::from_millis(5);
 const TIMEOUT_MAX: Duration = Duration::from_secs(11);
 
+/// The timeout of a client. Few calls for a request have a longer one.
+const USUAL_TIMEOUT_MAX: Duration = Duration::from_secs(5);
+
 /// Maximum time from an error to its exception, if the call has no known request. The node can sleep before it gives up.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
@@ -43,7 +46,7 @@ pub(super) struct Setbacks {
     failures: Spans,
     /// The times at which each call without a response can time out, in order. `failures` omits them.
     unanswered: Vec<Wait>,
-    /// Whether the node can have calls by sockets, which the journal lacks.
+    /// Whether the node can have calls over sockets, which the journal lacks.
     has_socket_calls: bool,
     /// The node refuses a request with an error about a key, or has just got such an error.
     key_refusals: Spans,
@@ -148,9 +151,14 @@ impl Setbacks {
         }
     }
 
-    /// Whether a failed call by a socket can have caused an exception.
-    pub(super) fn may_be_of_socket(&self, origin: Origin, at: Instant) -> bool {
-        self.has_socket_calls && origin == Origin::ProgramOrCall && self.crashed_request(at).is_none()
+    /// Whether a failure that the journal does not show can have caused an exception: a call over a socket, or a recent
+    /// timeout that several requests have awaited.
+    pub(super) fn may_be_unseen(&self, origin: Origin, at: Instant) -> bool {
+        let earlier = &self.unanswered[..self.unanswered.partition_point(|&(first, _)| first <= at)];
+        let has_recent_call = earlier.last().is_some_and(|&(first, _)| at <= first + USUAL_TIMEOUT_MAX);
+        (self.has_socket_calls || has_recent_call)
+            && origin == Origin::ProgramOrCall
+            && self.crashed_request(at).is_none()
     }
 
     /// Whether a response to this id has just arrived. After a timeout or a duplicate, the table of calls lacks the id.

@@ -76,7 +76,9 @@ fn a_call_without_a_response_explains_one_exception_and_no_crash_of_a_later_requ
     let fault = "--fault service_1_at_0.1s_for_0.4s";
     let with = |code: &str| format!("if number == 1: miss()\nif number == 6: lose()\n{code}");
     summary(&with("if number == 30: log(RuntimeError('no response'))"), fault, 0);
-    assert_gap(&with("if number > 30: log(ValueError('bug'))"), fault, "ValueError: bug");
+    let repeated = with("if number > 30: log(ValueError('bug'))");
+    assert!(summary(&repeated, fault, 0).is_none_or(|output| output.contains("unclear exception: ")));
+    assert_gap(&repeated, &format!("{fault} --rate 20 --time-limit 7"), "ValueError: bug");
     assert_gap(
         &with("if number == 30: time.sleep(0.01); crash(ValueError('bug'))"),
         fault,
@@ -101,6 +103,7 @@ fn a_refusal_does_not_hide_the_mistake_that_it_wraps() {
     };
     assert_gap(&wrapping("number != 5 or typo"), "", "NameError");
     summary(&wrapping("number != 5 or {}['key']"), "", 0);
+    summary(&wrapping("number != 5 or miss() + 1"), "", 0);
 }
 
 #[test]
