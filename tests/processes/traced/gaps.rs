@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::support::{interpreter, messenger, numbered_folder, python, run_in, run_text};
+use crate::support::{interpreter, messenger, messenger_path, numbered_folder, python, run_in, run_text};
 
 /// Responds to `echo` after 0.1 s, and never to `broadcast`.
 const NODE: &str = "
@@ -179,9 +179,10 @@ fn each_gap_is_in_each_output_of_each_command() {
     let search = format!("explore --seeds 1 --task 1 --isolate --regressions single {BIN}");
     write(root, "single/a.json", r#"{"workload": "echo", "nodes": 1}"#);
     assert_gap(root, &search, "--regressions single skips a.json");
+    std::os::unix::fs::symlink(messenger_path(), root.join("own")).unwrap();
     assert_gap(
         root,
-        "explore -w broadcast --seeds 1 --regressions unknown",
+        "explore -w broadcast --seeds 1 --nemesis none --regressions unknown --bin ./own -- node broadcast",
         "the verdict of the saved plan long.json is unknown",
     );
 
