@@ -53,7 +53,7 @@ fn read_a_line(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::new("messenger", size), |bencher| {
             bencher.iter(|| {
                 let line = Line::new(black_box(line.as_bytes()));
-                look(&UncheckedEnvelope::parse(&mut parser, line).unwrap().check().unwrap());
+                look(UncheckedEnvelope::parse(&mut parser, line).unwrap().check().unwrap());
             });
         });
 

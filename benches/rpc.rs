@@ -12,7 +12,7 @@ use std::hint::black_box;
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, criterion_group, criterion_main};
-use messenger::internals::{Call, CallKey, Origin, PeerId, Pending, TimerKey, Wheel};
+use messenger::internals::{Call, CallKey, Pending, TimerKey, Wheel};
 use messenger::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -105,20 +105,6 @@ impl Deadlines for (BTreeMap<(Instant, u64), CallKey>, u64) {
     }
 }
 
-fn new_call(msg_id: u64, timer: TimerKey) -> Call<()> {
-    Call {
-        peer: PeerId::default(),
-        msg_id,
-        waits: TIMEOUT,
-        timer,
-        retries: None,
-        callback: Some(()),
-        is_foreground: true,
-        origin: Origin::NONE,
-        has_effect: true,
-    }
-}
-
 /// A node's calls. The number of pending ones stays the same.
 struct Calls<D: Deadlines> {
     pending: Pending<()>,
@@ -127,7 +113,6 @@ struct Calls<D: Deadlines> {
     now: Instant,
     step: Duration,
     next_msg_id: u64,
-    any_timer: TimerKey,
 }
 
 impl<D: Deadlines> Calls<D> {
@@ -139,7 +124,6 @@ impl<D: Deadlines> Calls<D> {
             now: Instant::START,
             step: Duration::from_micros((TIMEOUT.as_micros() / count).max(1)),
             next_msg_id: 0,
-            any_timer: Wheel::new().insert(Instant::START, ()),
         };
         for _ in 0..count {
             calls.make();
@@ -151,9 +135,8 @@ impl<D: Deadlines> Calls<D> {
         self.now += self.step;
         let msg_id = self.next_msg_id;
         self.next_msg_id += 1;
-        let call = self.pending.next_key(msg_id);
+        let call = self.pending.insert(msg_id, true, self.now).0;
         let key = self.deadlines.insert(self.now + TIMEOUT, call);
-        self.pending.insert(new_call(msg_id, self.any_timer), self.now);
         self.keys.push_back((msg_id, key));
     }
 
@@ -206,26 +189,26 @@ fn calls(criterion: &mut Criterion) {
 /// Adds a call, and finds and removes the oldest, with `count` calls pending.
 fn tables(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("keep a call, find the oldest");
-    let timer = Wheel::new().insert(Instant::START, ());
     for count in [1, 1_000, 1_000_000] {
-        let mut pending = Pending::new(usize::MAX);
-        (0..count).for_each(|msg_id| pending.insert(new_call(msg_id, timer), Instant::START));
+        let mut pending = Pending::<()>::new(usize::MAX);
+        for msg_id in 0..count {
+            pending.insert(msg_id, true, Instant::START);
+        }
         let mut oldest = 0;
         group.bench_function(BenchmarkId::new("table", count), |bencher| {
             bencher.iter(|| {
-                pending.insert(new_call(oldest + count, timer), Instant::START);
+                pending.insert(oldest + count, true, Instant::START);
                 let (key, ..) = pending.find(black_box(oldest)).expect("the call is pending");
                 oldest += 1;
                 pending.remove(key)
             });
         });
 
-        let mut calls: HashMap<u64, Call<()>> =
-            (0..count).map(|msg_id| (msg_id, new_call(msg_id, timer))).collect();
+        let mut calls: HashMap<u64, Call<()>> = (0..count).map(|msg_id| (msg_id, Call::vacant())).collect();
         let mut oldest = 0;
         group.bench_function(BenchmarkId::new("HashMap", count), |bencher| {
             bencher.iter(|| {
-                calls.insert(oldest + count, new_call(oldest + count, timer));
+                calls.insert(oldest + count, Call::vacant());
                 oldest += 1;
                 calls.remove(&black_box(oldest - 1)).expect("the call is pending")
             });

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use fastrand::Rng;
 use log::debug;
 
-use crate::telemetry::trace::Sent;
+use crate::telemetry::trace::{Route, Sent};
 use crate::time::{Duration, Instant, parse_time};
 use crate::wire::out::OutBuffer;
 
@@ -226,8 +226,8 @@ impl Chaos {
 
     /// Sends a message, unless a fault drops or delays it. Faults have to be on.
     pub(crate) fn pass(&mut self, now: Instant, message: &Sent, line: &[u8], out: &mut OutBuffer) {
-        let Sent { dest, kind, in_reply_to, .. } = message;
-        let is_exempt = !in_reply_to.is("") && EXEMPT.iter().any(|exempt| kind.is(exempt));
+        let Route { other: dest, kind } = &message.route;
+        let is_exempt = message.is_reply() && EXEMPT.iter().any(|exempt| kind.is(exempt));
         if is_exempt {
             return send(line, out);
         }

@@ -4,11 +4,14 @@
 //! responses, each for five seconds. Errors are cached too, so the retry of a refused request needs a new `msg_id`.
 
 use std::collections::HashMap;
+use std::mem;
+use std::num::NonZero;
 
 use foldhash::fast::RandomState;
 use lru::LruCache;
 use twox_hash::XxHash3_128;
 
+use crate::telemetry::label::{SmallLabel, WHOLE};
 use crate::time::{Duration, Instant};
 
 /// The limits of the cache. Later versions can add fields, so end a literal with `..DedupConfig::default()`.
@@ -32,6 +35,9 @@ impl Default for DedupConfig {
 /// Approximate bytes of an entry without its response.
 const ENTRY_BYTES: usize = 160;
 
+/// The memory of a response is reused for one that is shorter by less than this.
+const SLACK: usize = 32;
+
 /// Maximum bytes of `src` and `msg_id` together. Requests above this limit are not cached.
 const NAME_MAX: usize = 1024;
 
@@ -41,74 +47,80 @@ const NAME_MAX: usize = 1024;
 /// restarted, and its earlier requests are ignored. If a new request repeats both `msg_id` and content within
 /// [`DedupConfig::within`], it is treated as a duplicate.
 #[derive(Debug)]
-pub(crate) struct Dedup<R> {
+pub(crate) struct Dedup {
     config: DedupConfig,
-    seen: LruCache<Key, Entry<R>, RandomState>,
+    seen: LruCache<Key, Entry, RandomState>,
     /// Requests in progress that have reached the end of `seen`. They stay here until their next use, outside the limits.
-    parked: HashMap<Key, Entry<R>, RandomState>,
+    parked: HashMap<Key, Entry, RandomState>,
     /// The number of the last restart of each restarted sender. Restarts are numbered across all senders.
     restarts: LruCache<Box<str>, u64, RandomState>,
     restarts_total: u64,
     /// Size of the entries in `seen`.
     bytes: usize,
-    /// A reused buffer for the text of a key.
-    name: Vec<u8>,
+    /// The sender and the `msg_id` of the last look-up, and their key. The response usually follows at once.
+    last: (SmallLabel<WHOLE>, SmallLabel<WHOLE>, Key),
+    /// The memory of a removed response, for the next one.
+    spare: Vec<u8>,
 }
 
-/// A [`fingerprint`] of the `msg_id` and the sender of a request.
+/// Combines the [fingerprints](fingerprint) of the sender and the `msg_id` of a request.
 type Key = u128;
 
 #[derive(Debug)]
-struct Entry<R> {
+struct Entry {
     /// A hash of the request's body.
     content: u128,
     /// The number of the sender's last restart before this request.
     restart: u64,
     seen: Instant,
-    response: Response<R>,
+    response: Response,
 }
 
 #[derive(Debug)]
-enum Response<R> {
+enum Response {
     /// The request is in progress. Keep the entry, because a duplicate of the request can arrive.
     Pending,
     /// The request was handled, but its response is not in the cache.
     Uncached,
-    /// The response and its size in bytes.
-    Cached(R, usize),
+    /// The bytes are the type of the response, and then the response.
+    Cached { kind_length: usize, bytes: Vec<u8> },
 }
 
-impl<R> Entry<R> {
+impl Entry {
     const fn is_pending(&self) -> bool {
         matches!(self.response, Response::Pending)
     }
 
     const fn size(&self) -> usize {
-        ENTRY_BYTES + if let Response::Cached(_, bytes) = self.response { bytes } else { 0 }
+        ENTRY_BYTES + if let Response::Cached { bytes, .. } = &self.response { bytes.len() } else { 0 }
     }
 }
 
 /// The result of a look-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seen<'a, R> {
+pub(crate) enum Seen<'a> {
     /// The request is new.
     Never,
     /// The request is a duplicate, and its response is pending or was not cached.
     Uncached,
-    /// The request is a duplicate with this response.
-    Cached(&'a R),
+    /// The request is a duplicate with this response of this type.
+    Cached { kind: &'a [u8], response: &'a [u8] },
 }
 
-impl<R> Dedup<R> {
+impl Dedup {
     pub(crate) fn new(config: DedupConfig) -> Self {
+        // A full cache reuses its oldest entry. With this limit from the start, it would allocate its whole table.
+        let mut seen = LruCache::unbounded_with_hasher(RandomState::default());
+        seen.resize(NonZero::new(config.entries).unwrap_or(NonZero::<usize>::MIN));
         Self {
             config,
-            seen: LruCache::unbounded_with_hasher(RandomState::default()),
+            seen,
             parked: HashMap::default(),
             restarts: LruCache::unbounded_with_hasher(RandomState::default()),
             restarts_total: 0,
             bytes: 0,
-            name: Vec::new(),
+            last: (SmallLabel::default(), SmallLabel::default(), key_of(b"", b"")),
+            spare: Vec::new(),
         }
     }
 
@@ -118,7 +130,7 @@ impl<R> Dedup<R> {
 
     /// Looks up a request, and adds it if it is new. A new request is in progress until a call of
     /// [`answered`](Self::answered) or [`mark_handled`](Self::mark_handled).
-    pub(crate) fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_, R> {
+    pub(crate) fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
         }
@@ -147,29 +159,27 @@ impl<R> Dedup<R> {
             }
         }
 
-        self.bytes += ENTRY_BYTES;
-        self.seen.push(key, Entry { content, restart, seen: now, response });
+        self.push(key, Entry { content, restart, seen: now, response });
         self.shrink();
         Seen::Never
     }
 
     /// Marks an entry as recently seen, and returns its response.
-    fn see_again(&mut self, key: Key, now: Instant) -> Seen<'_, R> {
+    fn see_again(&mut self, key: Key, now: Instant) -> Seen<'_> {
         let Some(entry) = self.seen.get_mut(&key) else { return Seen::Never };
         entry.seen = now;
-        match &entry.response {
-            Response::Cached(response, _) => Seen::Cached(response),
-            Response::Pending | Response::Uncached => Seen::Uncached,
-        }
+        let Response::Cached { kind_length, bytes } = &entry.response else { return Seen::Uncached };
+        let (kind, response) = bytes.split_at(*kind_length);
+        Seen::Cached { kind, response }
     }
 
-    /// Caches the response to a request. `bytes` is the size of the response. Later responses to the request are ignored.
+    /// Caches the response to a request, with its type. Later responses to the request are ignored.
     pub(crate) fn answered(
         &mut self,
         src: impl AsRef<[u8]>,
         msg_id: impl AsRef<[u8]>,
-        bytes: usize,
-        response: impl FnOnce() -> R,
+        kind: &[u8],
+        response: &[u8],
     ) {
         let key = self.load(src, msg_id);
         let Some(entry) = self.seen.get_mut(&key) else { return };
@@ -177,9 +187,17 @@ impl<R> Dedup<R> {
             return;
         }
 
-        if bytes <= self.config.bytes / 2 {
-            entry.response = Response::Cached(response(), bytes);
-            self.bytes += bytes;
+        let length = kind.len() + response.len();
+        if length <= self.config.bytes / 2 {
+            let mut bytes = mem::take(&mut self.spare);
+            if !(length..length + SLACK).contains(&bytes.capacity()) {
+                bytes = Vec::with_capacity(length + SLACK / 2);
+            }
+            bytes.clear();
+            bytes.extend_from_slice(kind);
+            bytes.extend_from_slice(response);
+            entry.response = Response::Cached { kind_length: kind.len(), bytes };
+            self.bytes += length;
             self.shrink();
         } else {
             entry.response = Response::Uncached;
@@ -196,7 +214,7 @@ impl<R> Dedup<R> {
         }
     }
 
-    fn remove(&mut self, key: Key) -> Option<Entry<R>> {
+    fn remove(&mut self, key: Key) -> Option<Entry> {
         let entry = self.seen.pop(&key)?;
         self.bytes -= entry.size();
         Some(entry)
@@ -214,12 +232,15 @@ impl<R> Dedup<R> {
 
     /// Moves a parked request back to `seen`, and returns the key of the request.
     fn load(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
-        self.name.clear();
-        self.name.extend_from_slice(msg_id.as_ref());
-        // A `msg_id` has no space, so the text is unique.
-        self.name.push(b' ');
-        self.name.extend_from_slice(src.as_ref());
-        let key = fingerprint(&self.name);
+        let (src, msg_id) = (src.as_ref(), msg_id.as_ref());
+        let (last_src, last_msg_id, key) = &mut self.last;
+        if !(last_msg_id.is(msg_id) && last_src.is(src)) {
+            last_src.set(src);
+            last_msg_id.set(msg_id);
+            *key = key_of(src, msg_id);
+        }
+
+        let key = *key;
         if !self.parked.is_empty() {
             self.unpark(key);
         }
@@ -229,24 +250,45 @@ impl<R> Dedup<R> {
     #[cold]
     fn unpark(&mut self, key: Key) {
         let Some(entry) = self.parked.remove(&key) else { return };
-        self.bytes += entry.size();
-        self.seen.push(key, entry);
+        self.push(key, entry);
         if self.parked.is_empty() {
             self.parked.shrink_to_fit();
         }
     }
 
-    /// Removes entries until the cache is within its limits. Requests in progress stay, because other limits apply to them.
+    /// Adds an entry with a new key.
+    #[inline]
+    fn push(&mut self, key: Key, entry: Entry) {
+        self.bytes += entry.size();
+        if let Some((key, oldest)) = self.seen.push(key, entry) {
+            self.retire(key, oldest);
+        }
+    }
+
+    /// Removes entries until the cache is within its limits.
     fn shrink(&mut self) {
         while (self.seen.len() > self.config.entries || self.bytes > self.config.bytes)
             && let Some((key, entry)) = self.seen.pop_lru()
         {
-            self.bytes -= entry.size();
-            if entry.is_pending() {
-                self.parked.insert(key, entry);
-            }
+            self.retire(key, entry);
         }
     }
+
+    /// Takes an entry that has left `seen`. Requests in progress stay, because other limits apply to them.
+    #[inline]
+    fn retire(&mut self, key: Key, entry: Entry) {
+        self.bytes -= entry.size();
+        match entry.response {
+            Response::Pending => _ = self.parked.insert(key, entry),
+            Response::Cached { bytes, .. } => self.spare = bytes,
+            Response::Uncached => {}
+        }
+    }
+}
+
+fn key_of(src: &[u8], msg_id: &[u8]) -> Key {
+    // The rotation keeps the key from being the same if both names change places.
+    fingerprint(src).rotate_left(1) ^ fingerprint(msg_id)
 }
 
 /// Returns a hash of 128 bits. Texts with the same hash count as equal: no such pair occurs by accident.
@@ -260,17 +302,21 @@ pub(crate) fn fingerprint(text: &[u8]) -> u128 {
 mod tests {
     use super::*;
 
-    fn dedup(entries: usize, bytes: usize) -> Dedup<String> {
+    fn dedup(entries: usize, bytes: usize) -> Dedup {
         Dedup::new(DedupConfig { entries, bytes, ..DedupConfig::default() })
     }
 
     /// Looks up a request. All requests have the same content and time.
-    fn see<'a>(dedup: &'a mut Dedup<String>, src: &str, msg_id: &str) -> Seen<'a, String> {
+    fn see<'a>(dedup: &'a mut Dedup, src: &str, msg_id: &str) -> Seen<'a> {
         dedup.see(Instant::START, src, msg_id, 0)
     }
 
-    fn respond(dedup: &mut Dedup<String>, src: &str, msg_id: &str, response: &str) {
-        dedup.answered(src, msg_id, response.len(), || response.to_owned());
+    fn respond(dedup: &mut Dedup, src: &str, msg_id: &str, response: &str) {
+        dedup.answered(src, msg_id, b"", response.as_bytes());
+    }
+
+    fn cached(response: &str) -> Seen<'_> {
+        Seen::Cached { kind: b"", response: response.as_bytes() }
     }
 
     #[test]
@@ -280,7 +326,7 @@ mod tests {
         assert_eq!(see(&mut dedup, "c1", "1"), Seen::Uncached);
         respond(&mut dedup, "c1", "1", "yes");
         respond(&mut dedup, "c1", "1", "no");
-        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Cached(&"yes".to_owned()));
+        assert_eq!(see(&mut dedup, "c1", "1"), cached("yes"));
         for (src, msg_id) in [("c1", "11"), ("c11", "1"), ("c1\"1", "1"), ("c", "11")] {
             assert_eq!(see(&mut dedup, src, msg_id), Seen::Never, "{src} {msg_id}");
         }
@@ -317,10 +363,10 @@ mod tests {
         see(&mut dedup, "c1", "1");
         respond(&mut dedup, "c1", "1", "refused");
         see(&mut dedup, "c1", "2");
-        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Cached(&"refused".to_owned()));
+        assert_eq!(see(&mut dedup, "c1", "1"), cached("refused"));
 
         respond(&mut dedup, "open", "0", "at last");
-        assert_eq!(see(&mut dedup, "open", "0"), Seen::Cached(&"at last".to_owned()));
+        assert_eq!(see(&mut dedup, "open", "0"), cached("at last"));
     }
 
     #[test]
@@ -357,8 +403,8 @@ mod tests {
         assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Uncached);
         respond(&mut dedup, "n2", "2", "new");
-        assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Cached(&"new".to_owned()));
-        assert_eq!(dedup.see(Instant::START, "n3", "3", 30), Seen::Cached(&"of n3".to_owned()));
+        assert_eq!(dedup.see(Instant::START, "n2", "2", 20), cached("new"));
+        assert_eq!(dedup.see(Instant::START, "n3", "3", 30), cached("of n3"));
     }
 
     #[test]
@@ -377,7 +423,7 @@ mod tests {
         dedup.see(at(0), "c1", "1", 0);
         assert_eq!(dedup.see(at(9), "c1", "1", 0), Seen::Uncached, "it is in progress");
         respond(&mut dedup, "c1", "1", "yes");
-        assert_eq!(dedup.see(at(14), "c1", "1", 0), Seen::Cached(&"yes".to_owned()));
+        assert_eq!(dedup.see(at(14), "c1", "1", 0), cached("yes"));
         assert_eq!(dedup.see(at(20), "c1", "1", 0), Seen::Never);
     }
 }

@@ -7,7 +7,6 @@ pub mod dedup;
 
 use self::chaos::{Chaos, ChaosConfig};
 use self::dedup::{Dedup, DedupConfig, Seen, fingerprint};
-use crate::telemetry::label::Label;
 use crate::telemetry::trace::{Line as SentLine, Sent};
 use crate::time::Instant;
 use crate::wire::envelope::Envelope;
@@ -17,27 +16,9 @@ use crate::wire::out::OutBuffer;
 #[derive(Debug)]
 pub(crate) struct Boundary {
     pub(crate) chaos: Chaos,
-    dedup: Option<Dedup<CachedReply>>,
+    dedup: Option<Dedup>,
     /// A reused buffer for the lines of a turn.
     passing: Vec<u8>,
-}
-
-/// A reply in the cache.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct CachedReply {
-    pub(crate) kind: Label,
-    pub(crate) line: Box<[u8]>,
-}
-
-/// What to do with a request.
-#[derive(Debug)]
-pub(crate) enum Admission<'a> {
-    /// Handle the request, and then call [`Boundary::mark_handled`] if it gets no response.
-    Handle,
-    /// Ignore this duplicate: its reply is pending, or was not cached.
-    Drop,
-    /// Send this reply again, because the request is a duplicate.
-    Reply(&'a CachedReply),
 }
 
 impl Boundary {
@@ -51,18 +32,11 @@ impl Boundary {
         self.chaos.is_on() || self.dedup.is_some()
     }
 
-    /// Checks whether a request is a duplicate.
-    pub(crate) fn admit(&mut self, now: Instant, request: &Envelope<'_>) -> Admission<'_> {
-        let (Some(dedup), Some(msg_id)) = (&mut self.dedup, request.body.msg_id) else {
-            return Admission::Handle;
-        };
-
+    /// Checks whether a request is a duplicate. If it is new and gets no response, call [`mark_handled`](Self::mark_handled).
+    pub(crate) fn admit(&mut self, now: Instant, request: &Envelope<'_>) -> Seen<'_> {
+        let (Some(dedup), Some(msg_id)) = (&mut self.dedup, request.body.msg_id) else { return Seen::Never };
         let content = fingerprint(request.body.value().raw().as_bytes());
-        match dedup.see(now, &request.src, msg_id.as_str(), content) {
-            Seen::Never => Admission::Handle,
-            Seen::Uncached => Admission::Drop,
-            Seen::Cached(reply) => Admission::Reply(reply),
-        }
+        dedup.see(now, &request.src, msg_id.as_str(), content)
     }
 
     /// Records that a request was handled, and gets no response.
@@ -82,11 +56,14 @@ impl Boundary {
         start: usize,
         out: &mut OutBuffer,
     ) {
-        if are_replies && self.dedup.is_some() {
-            let lines = lines_of(sent, out.lines_from(start));
-            lines
-                .filter(|(message, _)| !message.in_reply_to.is(""))
-                .for_each(|(reply, line)| self.cache_reply(reply, line));
+        if are_replies && let Some(dedup) = &mut self.dedup {
+            // An error is cached too: the sender of a refused request relies on it never taking effect.
+            for (message, line) in lines_of(sent, out.lines_from(start)) {
+                if message.is_reply() {
+                    let msg_id = &line[message.in_reply_to.clone()];
+                    dedup.answered(message.route.other.bytes(), msg_id, message.route.kind.bytes(), line);
+                }
+            }
         }
 
         if self.chaos.is_on() {
@@ -99,17 +76,6 @@ impl Boundary {
             }
         }
         self.chaos.release(now, out);
-    }
-
-    /// Caches a reply, also an error: the sender of a refused request relies on it never taking effect.
-    fn cache_reply(&mut self, message: &Sent, line: &[u8]) {
-        let Some(dedup) = &mut self.dedup else { return };
-        let Sent { dest, kind, in_reply_to, .. } = message;
-        let bytes = kind.bytes().len() + line.len();
-        dedup.answered(dest.bytes(), in_reply_to.bytes(), bytes, || CachedReply {
-            kind: kind.clone(),
-            line: line.into(),
-        });
     }
 }
 

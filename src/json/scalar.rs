@@ -1,8 +1,7 @@
 //! The grammar of numbers, literals and escapes.
 
-use memchr::memchr;
-
 use super::lanes::{Bits, WIDTH, non_digits};
+use super::scan::find_backslash;
 use super::tape::Tag;
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
@@ -117,16 +116,19 @@ const IS_HEXADECIMAL: &[bool; 256] = &{
 
 /// Finds the first escape that RFC 8259 does not allow.
 pub(crate) fn find_invalid_escape(text: &[u8]) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        if text.get(at) != Some(&b'\\') {
-            at += memchr(b'\\', &text[at..])?;
-        }
-        match escape_len(&text[at..]) {
-            Some(length) => at += length,
-            None => return Some(at),
-        }
+    skip_escapes(text, find_backslash(text, 0), text.len()).err()
+}
+
+/// Checks the escapes from the backslash at `at` up to `end`. Returns the next backslash, as [`find_backslash`] does.
+///
+/// # Errors
+/// The position of the first invalid escape.
+#[inline(never)]
+pub(crate) fn skip_escapes(text: &[u8], mut at: usize, end: usize) -> Result<usize, usize> {
+    while at < end {
+        at = find_backslash(text, at + escape_len(&text[at..]).ok_or(at)?);
     }
+    Ok(at)
 }
 
 #[cfg(test)]

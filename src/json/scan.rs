@@ -2,6 +2,7 @@
 
 use std::num::NonZero;
 use std::ops::Range;
+use std::slice;
 
 use memchr::{memchr, memchr2};
 
@@ -45,6 +46,15 @@ pub(crate) fn has_newline(text: &[u8]) -> bool {
     match text.last_chunk() {
         Some(last) if text.len() < 8 * WIDTH => has(last) || text.as_chunks().0.iter().any(has),
         _ => memchr(b'\n', text).is_some(),
+    }
+}
+
+/// Returns the position of the first backslash from `start` on, or the length of the text. A near one needs no call.
+#[inline]
+pub(crate) fn find_backslash(text: &[u8], start: usize) -> usize {
+    match block(text, start).and_then(|head| NonZero::new(equal(head, &[b'\\'; WIDTH]))) {
+        Some(found) => start + found.trailing_zeros() as usize,
+        None => memchr(b'\\', &text[start..]).map_or(text.len(), |offset| start + offset),
     }
 }
 
@@ -128,7 +138,8 @@ const IS_SPECIAL: &[bool; 256] = &{
 
 /// The positions of the newlines in a text that is followed by [`PADDING`](super::index::PADDING).
 pub(crate) struct Newlines<'a> {
-    padded: &'a [u8],
+    /// The blocks that are not compared yet.
+    blocks: slice::Iter<'a, [u8; BLOCK]>,
     /// The end of the last block that was compared.
     end: usize,
     /// The newlines of that block that are not returned yet.
@@ -138,8 +149,8 @@ pub(crate) struct Newlines<'a> {
 impl<'a> Newlines<'a> {
     /// Searches from `start` on.
     #[inline(always)]
-    pub(crate) const fn new(padded: &'a [u8], start: usize) -> Self {
-        Self { padded, end: start, found: 0 }
+    pub(crate) fn new(padded: &'a [u8], start: usize) -> Self {
+        Self { blocks: padded[start..].as_chunks().0.iter(), end: start, found: 0 }
     }
 }
 
@@ -149,7 +160,7 @@ impl Iterator for Newlines<'_> {
     #[inline(always)]
     fn next(&mut self) -> Option<usize> {
         while self.found == 0 {
-            self.found = positions(block(self.padded, self.end)?, b'\n');
+            self.found = positions(self.blocks.next()?, b'\n');
             self.end += BLOCK;
         }
         let position = self.end - BLOCK + self.found.trailing_zeros() as usize;

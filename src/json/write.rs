@@ -96,7 +96,9 @@ fn write_halves<const N: usize>(text: &[u8], out: &mut Vec<u8>) {
 pub(crate) fn write_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
     const QUOTES: &[u8; 32] = &[b'"'; 32];
     let length = before.len() + name.len() + 2 + after.len();
-    if length <= QUOTES.len() && find_special(name.as_bytes()).is_none() {
+    // The compiler can search a constant only within a block.
+    let (first, second) = name.as_bytes().split_at(name.len().min(WIDTH - 1));
+    if length <= QUOTES.len() && find_special(first).is_none() && find_special(second).is_none() {
         // Joined on the stack, the parts would be loaded before their stores have ended.
         out.extend_from_slice(&QUOTES[..length]);
         let start = out.len() - length;

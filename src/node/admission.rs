@@ -1,8 +1,8 @@
 //! Passes input and output through the [`Boundary`](crate::boundary::Boundary), if it is on.
 
 use super::core::Core;
-use crate::boundary::Admission;
 use crate::boundary::chaos::ChaosStats;
+use crate::boundary::dedup::Seen;
 use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
 
@@ -30,7 +30,7 @@ impl Core {
         Some(self.deduplicate(envelope, start, out))
     }
 
-    #[cold]
+    #[inline(never)]
     fn deduplicate(&mut self, envelope: &Envelope<'_>, start: usize, out: &mut OutBuffer) -> Admitted {
         let is_ours = self.is_receiver(envelope);
         // A request before `init` is refused, and has to stay so.
@@ -41,15 +41,15 @@ impl Core {
 
         let writer = &mut self.writer;
         match self.boundary.admit(self.now, envelope) {
-            Admission::Handle => return Admitted::NewRequest(start),
-            Admission::Drop => {
+            Seen::Never => return Admitted::NewRequest(start),
+            Seen::Uncached => {
                 writer.record_received(envelope, is_ours);
                 writer.counters.duplicates_dropped += 1;
             }
-            Admission::Reply(reply) => {
+            Seen::Cached { kind, response } => {
                 writer.record_received(envelope, is_ours);
                 writer.counters.duplicates_answered += 1;
-                writer.send_again(out, &envelope.src, &reply.kind, &reply.line);
+                writer.send_again(out, &envelope.src, kind, response);
                 writer.metrics.count_response(&envelope.body.kind);
             }
         }
@@ -57,7 +57,7 @@ impl Core {
     }
 
     /// Passes the output for a received message through the boundary.
-    #[cold]
+    #[inline(never)]
     pub(super) fn pass_responses(
         &mut self,
         admitted: Admitted,

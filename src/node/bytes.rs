@@ -113,7 +113,7 @@ impl Served {
             if let Ok(unchecked) = UncheckedEnvelope::parse(&mut self.parser, Line::new(line))
                 && let Ok(call) = unchecked.check()
                 && let Some(service) = Service::named(&call.dest)
-                && self.services.write_reply(service, &call, &mut self.rng, &mut responses)
+                && self.services.write_reply(service, call, &mut self.rng, &mut responses)
             {
                 responses.push(b'\n');
             }

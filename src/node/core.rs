@@ -13,11 +13,10 @@ use super::executor::view::View;
 use super::executor::workers::Workers;
 use super::output::writer::MessageWriter;
 use super::overdue::Overdue;
-use super::spare::Spare;
 use super::timers::TimerEvent;
 use crate::boundary::Boundary;
 use crate::rpc::breaker::Breaker;
-use crate::rpc::pending::{PeerId, Retries};
+use crate::rpc::pending::PeerId;
 use crate::store::BadRecord;
 use crate::telemetry::label::{Label, WHOLE};
 use crate::time::Instant;
@@ -56,7 +55,6 @@ pub(super) struct Core {
     pub(super) rounds: Rounds,
     /// A record that a handler of [`at_init`](super::at_init) cannot read, and its number.
     pub(super) bad_record: Option<(u64, BadRecord)>,
-    pub(super) retries: Spare<Box<Retries>>,
 }
 
 pub(super) struct Peer {
@@ -64,7 +62,7 @@ pub(super) struct Peer {
     /// The id again, for quick comparisons.
     pub(super) name: Label<WHOLE>,
     pub(super) is_service: bool,
-    pub(super) breaker: Option<Breaker>,
+    pub(super) breaker: Option<Box<Breaker>>,
     /// The node's next `msg_id` at the last failure that the breaker has counted.
     pub(super) id_after_failure: u64,
 }
@@ -92,7 +90,6 @@ impl Core {
             has_run_handler: false,
             rounds: Rounds::new(),
             bad_record: None,
-            retries: Spare::new(),
             config,
         }
     }
@@ -184,8 +181,9 @@ impl Core {
         if self.writer.peers.contains_key(name) {
             return;
         }
-        self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
-        let breaker = self.config.breaker.map(Breaker::new);
+        let index = u32::try_from(self.peers.len()).expect("the names fit into a line");
+        self.writer.peers.insert(name.into(), PeerId(index));
+        let breaker = self.config.breaker.map(|config| Box::new(Breaker::new(config)));
         let is_service = SERVICES.contains(&name);
         self.peers.push(Peer {
             id: name.into(),

@@ -364,7 +364,7 @@ fn many_timers_in_one_slot_are_as_fast_as_a_heap() {
         let mut wheel = Wheel::new();
         let deadlines = (0..CROWD).map(|i| at(crowd(i * 7_919 % CROWD)));
         let mut keys: Vec<_> = deadlines.map(|deadline| wheel.insert(deadline, ())).collect();
-        keys.sort_by_key(|key| wheel.entries[key.index].deadline);
+        keys.sort_by_key(|key| wheel.entries[key.index as usize].deadline);
 
         for (n, key) in keys.into_iter().enumerate() {
             let next = wheel.next_deadline().expect("timers are left");

@@ -147,14 +147,14 @@ fn check_envelope<'a>(parser: &'a mut Parser, line: Line<'a>, reference: &Refere
     let Ok(Envelope { src, dest, body, .. }) = unchecked.check() else { return };
     let shown = String::from_utf8_lossy(line.bytes());
     let Reference::Parts(Some(parts)) = reference else { return };
-    assert_eq!(Some(src), string(parts.top("src")), "{shown}");
-    assert_eq!(Some(dest), string(parts.top("dest")), "{shown}");
+    assert_eq!(Some(src), string(parts.top("src")).as_ref(), "{shown}");
+    assert_eq!(Some(dest), string(parts.top("dest")).as_ref(), "{shown}");
     assert_eq!(Some(&body.kind), string(parts.in_body("type")).as_ref(), "{shown}");
     assert_eq!(body.msg_id.map(Integer::as_str), parts.in_body("msg_id"), "{shown}");
     assert_eq!(body.in_reply_to.map(Integer::as_str), parts.in_body("in_reply_to"), "{shown}");
     let members = parts.body.as_ref().expect("the body is an object");
     let copy = body.detach();
-    for body in [&body, &copy.body()] {
+    for body in [body, &copy.body()] {
         check_body(body.value(), members, &shown);
         for (name, _) in members {
             assert_eq!(body.get(name).map(Value::raw), parts.in_body(name), "{shown}");

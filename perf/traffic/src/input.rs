@@ -86,6 +86,11 @@ impl Kind {
             },
             calling("calls-100", 2000, "fetch", PENDING),
             calling("calls-100-async", 2000, "fetch_async", PENDING),
+            Self { lines: Box::new(calls_in_any_order), ..calling("calls-any-order", 4000, "fetch", 0) },
+            Self {
+                lines: Box::new(|count| lines_of_clients(echo, count, |rng| rng.u32(..CLIENTS_MANY))),
+                ..drawn("echo-5000-clients", Handler::Exercises, 20_000, echo)
+            },
         ]);
         kinds.extend(IN_FORMS.iter().map(|&(name, generate, form)| Self {
             lines: Box::new(move |count| form.rewrite(&lines(generate, count))),
@@ -137,6 +142,12 @@ const BURST: usize = 100_000;
 
 /// Number of pending calls at a usual load. `perf/traffic/run` passes this many lines at a time.
 const PENDING: usize = 100;
+
+/// Number of pending calls whose responses can overtake each other.
+const PENDING_IN_ANY_ORDER: usize = 1000;
+
+/// More clients than any cache of the node has entries.
+const CLIENTS_MANY: u32 = 5000;
 
 /// Returns the members of a body, without `msg_id`.
 type Generate = fn(&mut Rng) -> Vec<String>;
@@ -191,13 +202,18 @@ const IN_FORMS: &[(&str, Generate, Form)] = &[
 
 /// Returns `count` requests of five clients. The reply to a call follows its request.
 fn lines(generate: Generate, count: usize) -> String {
+    lines_of_clients(generate, count, |rng| rng.u8(10..15).into())
+}
+
+/// Like [`lines`], but `client` draws the number of each request's client.
+fn lines_of_clients(generate: Generate, count: usize, client: fn(&mut Rng) -> u32) -> String {
     let mut rng = Rng::with_seed(1);
     let mut lines = String::new();
     // The node sends one message for each line, so the number of a line is the `msg_id` of the call that it causes.
     let mut line_number = 0;
     for msg_id in 1..=count {
         line_number += 1;
-        let client = format!("c{}", rng.u8(10..15));
+        let client = format!("c{}", client(&mut rng));
         let members = generate(&mut rng).join(",");
         push_line(&mut lines, line_number, &client, &format!(r#"{members},"msg_id":{msg_id}"#));
 
@@ -218,6 +234,33 @@ fn calls(kind: &str, burst: usize, count: usize) -> String {
         |line| ("c10", format!(r#""type":"{kind}","key":{},"msg_id":{line}"#, line % 100)),
         |first| ("lin-kv", format!(r#""type":"read_ok","value":7,"in_reply_to":{first}"#)),
     )
+}
+
+/// Returns requests that cause a call. When enough calls are pending, a random one gets its reply after each request.
+fn calls_in_any_order(count: usize) -> String {
+    let mut rng = Rng::with_seed(1);
+    let (mut lines, mut pending, mut requests) = (String::new(), Vec::new(), 0);
+    for line in 1..=2 * count as u64 {
+        if requests < count && pending.len() < PENDING_IN_ANY_ORDER {
+            requests += 1;
+            pending.push(line);
+            push_line(
+                &mut lines,
+                line,
+                "c10",
+                &format!(r#""type":"fetch","key":{},"msg_id":{line}"#, line % 100),
+            );
+        } else {
+            let call = pending.swap_remove(rng.usize(..pending.len()));
+            push_line(
+                &mut lines,
+                line,
+                "lin-kv",
+                &format!(r#""type":"read_ok","value":7,"in_reply_to":{call}"#),
+            );
+        }
+    }
+    lines
 }
 
 /// Returns bursts of requests that start a timer. As many requests cancel them, in random order.

@@ -2,7 +2,7 @@
 
 use std::any::{Any, TypeId};
 
-use crate::burst::BurstSlab;
+use crate::burst::Slots;
 use crate::node::executor::waiters::WaiterKey;
 use crate::node::quorum::tally::VoteKey;
 
@@ -32,11 +32,11 @@ struct Kind<R> {
 }
 
 trait AnySlab: Any {
-    fn discard(&mut self, index: usize);
+    fn discard(&mut self, index: u32);
 }
 
-impl<F: 'static> AnySlab for BurstSlab<F> {
-    fn discard(&mut self, index: usize) {
+impl<F: 'static> AnySlab for Slots<Option<F>> {
+    fn discard(&mut self, index: u32) {
         self.remove(index);
     }
 }
@@ -51,10 +51,9 @@ impl<R: Copy> Callbacks<R> {
     pub(in crate::node) fn insert<F: 'static>(&mut self, callback: F, runner: R) -> CallbackKey {
         let known = self.0.iter().position(|kind| kind.id == TypeId::of::<F>());
         let kind = known
-            .unwrap_or_else(|| self.add_kind(TypeId::of::<F>(), Box::new(BurstSlab::<F>::new()), runner));
+            .unwrap_or_else(|| self.add_kind(TypeId::of::<F>(), Box::new(Slots::<Option<F>>::new()), runner));
         let index = self.slab(kind).insert(callback);
-        let narrow = |number| u32::try_from(number).expect("the number of calls is limited");
-        CallbackKey { kind: narrow(kind), index: narrow(index) }
+        CallbackKey { kind: u32::try_from(kind).expect("a program has few types"), index }
     }
 
     #[cold]
@@ -72,16 +71,16 @@ impl<R: Copy> Callbacks<R> {
     /// Removes a callback of type `F`.
     #[inline(always)]
     pub(in crate::node) fn take<F: 'static>(&mut self, key: CallbackKey) -> F {
-        self.slab(key.kind as usize).remove(key.index as usize)
+        self.slab(key.kind as usize).remove(key.index)
     }
 
     /// Drops a callback that will not run.
     pub(super) fn discard(&mut self, key: CallbackKey) {
-        self.0[key.kind as usize].slab.discard(key.index as usize);
+        self.0[key.kind as usize].slab.discard(key.index);
     }
 
     #[inline(always)]
-    fn slab<F: 'static>(&mut self, kind: usize) -> &mut BurstSlab<F> {
+    fn slab<F: 'static>(&mut self, kind: usize) -> &mut Slots<Option<F>> {
         let slab: &mut dyn Any = &mut *self.0[kind].slab;
         slab.downcast_mut().expect("the key has the kind of this type")
     }

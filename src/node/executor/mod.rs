@@ -4,14 +4,15 @@
 //!    `dispatch::run_ready_tasks` polls the woken tasks, and then runs their commands, in [`rounds`].
 //! 2. **Waiter.** The first poll of the call's future ([`awaited`]) adds an entry to [`waiters`], and queues a command in
 //!    [`shared`]. A future cannot reach the node itself.
-//! 3. **Command.** `send_awaited` (`call/future.rs`) passes it to `send_body` (`call/builder.rs`), which copies it into the output.
-//!    `call/attempts.rs`
-//!    adds the pending call, with the waiter as its recipient, and a timeout. The reactor writes the output after the turn.
+//! 3. **Command.** `send_awaited` (`call/future.rs`) passes it to `send_body` (`call/builder.rs`), which copies it into the
+//!    output. `call/attempts.rs` adds the pending call, with the waiter as its recipient, and a timeout. The reactor writes
+//!    the output after the turn.
 //! 4. **Response.** `dispatch` passes it to `handle_reply` (`call/attempts.rs`), which removes the pending call.
-//!    `complete_call` (`call/future.rs`) copies the response into the waiter. A last timeout stores an error there.
-//! 5. **Wake-up.** The waiter has the index of its task, or a combinator's waker. The task enters the [`wake_queue`], and its
-//!    next poll takes the result.
-//! 6. **End.** `end_task` (`output/responses.rs`) outputs the task's `Answer` as the response to the deferred request.
+//!    `complete_call` (`call/future.rs`) copies the response into the waiter, or for `kv` only its value. A last timeout
+//!    stores an error there.
+//! 5. **Wake-up.** With the index in the waiter, the node adds the task to its ready list. The waker of a combinator takes
+//!    the [`wake_queue`] instead. The next poll takes the result.
+//! 6. **End.** `answer_body` (`output/responses.rs`) outputs the task's `Answer` as the response to the deferred request.
 //!
 //! A quorum call and a sleep take the same steps, with other commands.
 //!

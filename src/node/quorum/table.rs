@@ -1,12 +1,12 @@
 //! The table of quorum calls that wait for responses.
 
 use super::tally::{QuorumKey, Tally};
-use crate::burst::BurstSlab;
+use crate::burst::Slots;
 use crate::node::executor::waiters::WaiterKey;
 
 /// The quorum calls of a node that were sent and have not ended. `C` is the type of a callback.
 pub(in crate::node) struct Quorums<C> {
-    pub(in crate::node) open: BurstSlab<OpenQuorum<C>>,
+    pub(in crate::node) open: Slots<Option<OpenQuorum<C>>>,
     /// Number of quorum calls that the node has started.
     started: u64,
 }
@@ -36,16 +36,17 @@ impl<C> OpenQuorum<C> {
 
 impl<C> Quorums<C> {
     pub(in crate::node) const fn new() -> Self {
-        Self { open: BurstSlab::new(), started: 0 }
+        Self { open: Slots::new(), started: 0 }
     }
 
+    /// Returns the key of a new quorum call. The caller fills its slot.
     pub(in crate::node) fn next_key(&mut self) -> QuorumKey {
-        let key = QuorumKey { index: self.open.vacant_key(), started: self.started };
+        let key = QuorumKey { index: self.open.take(|_| None), started: self.started };
         self.started += 1;
         key
     }
 
-    pub(super) fn is_open(&self, key: QuorumKey) -> bool {
-        self.open.get(key.index).is_some_and(|quorum| quorum.key == key)
+    pub(super) fn is_open(&mut self, key: QuorumKey) -> bool {
+        matches!(self.open.get_mut(key.index), Some(Some(quorum)) if quorum.key == key)
     }
 }

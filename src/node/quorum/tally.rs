@@ -51,7 +51,7 @@ type Accepts = Box<dyn FnMut(&Reply<'_>) -> bool>;
 /// Identifies a quorum call. A key is never reused.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::node) struct QuorumKey {
-    pub(in crate::node) index: usize,
+    pub(in crate::node) index: u32,
     /// Number of quorum calls that the node started before this one.
     pub(in crate::node) started: u64,
 }
@@ -133,7 +133,7 @@ impl Tally {
 impl VoteKey {
     pub(in crate::node) fn new(quorum: QuorumKey, call: usize) -> Self {
         let narrow = |number| u32::try_from(number).expect("the number of calls is limited");
-        Self { quorum: narrow(quorum.index), call: narrow(call) }
+        Self { quorum: quorum.index, call: narrow(call) }
     }
 }
 

@@ -52,7 +52,7 @@ impl<H: 'static> Context<'_, H> {
                 }
             })));
         }
-        self.continuations.quorums.open.insert(OpenQuorum { key, tally, caller });
+        self.continuations.quorums.open[key.index] = Some(OpenQuorum { key, tally, caller });
         key
     }
 }
@@ -74,7 +74,7 @@ impl<H> Context<'_, H> {
             match self.send_body(name.bytes(), body, &rules.policy, recipient, is_foreground) {
                 Ok(CallId(id)) => {
                     let peer = self.core.writer.peer.expect("the call has a receiver");
-                    calls.push(Some((Rc::clone(&self.core.peers[peer.0].id), id)));
+                    calls.push(Some((Rc::clone(&self.core.peers[peer.index()].id), id)));
                 }
                 Err(error) => votes.failed.push((name.as_str().into(), error)),
             }
@@ -86,8 +86,9 @@ impl<H> Context<'_, H> {
     /// Counts the outcome of one call, and ends the quorum call if its result is certain.
     #[inline(never)]
     pub(in crate::node) fn count_vote(&mut self, handler: &mut H, vote: VoteKey, outcome: CallOutcome<'_>) {
-        let index = vote.quorum as usize;
-        let tally = &mut self.continuations.quorums.open[index].tally;
+        let index = vote.quorum;
+        let tally =
+            &mut self.continuations.quorums.open[index].as_mut().expect("the quorum call is open").tally;
         if let Err(panic) = tally.count(vote.call as usize, outcome) {
             self.core.count_panic(&*panic);
         }
@@ -97,7 +98,7 @@ impl<H> Context<'_, H> {
     }
 
     /// Cancels the remaining calls, and passes the result to the caller.
-    fn end_quorum(&mut self, handler: &mut H, index: usize) {
+    fn end_quorum(&mut self, handler: &mut H, index: u32) {
         let OpenQuorum { mut tally, caller, .. } = self.continuations.quorums.open.remove(index);
         let Tally { calls, pending, votes, .. } = &mut *tally;
         votes.pending.reserve_exact(mem::take(pending));

@@ -14,7 +14,7 @@ const ANY_ECHO: u128 = 0;
 /// The recent `dedup_echo` requests, to detect duplicates.
 #[derive(Debug)]
 pub(super) struct Echoes {
-    first: Dedup<Box<str>>,
+    first: Dedup,
     /// Number of all `dedup_echo` requests, and number of duplicates among them.
     total: u64,
     duplicates: u64,
@@ -34,27 +34,26 @@ impl Echoes {
         request: &Request<'_>,
         cx: &mut Context<'_, H>,
     ) -> Result<(), RpcError> {
-        let echo = request.required("echo")?;
+        let echo = request.required("echo")?.raw().as_bytes();
         self.total += 1;
         // A request without a `msg_id` has no duplicates and gets no response.
         let Some(msg_id) = request.msg_id else { return Ok(()) };
 
         let (first, is_duplicate) = match self.first.see(cx.now(), request.src(), msg_id.as_str(), ANY_ECHO) {
-            Seen::Never => (echo.raw(), false),
+            Seen::Never => (echo, false),
             // The request is a duplicate, but the first value was too long for the cache.
-            Seen::Uncached => (echo.raw(), true),
-            Seen::Cached(first) => (&**first, true),
+            Seen::Uncached => (echo, true),
+            Seen::Cached { response, .. } => (response, true),
         };
         if is_duplicate {
             self.duplicates += 1;
         }
         cx.reply(request, "dedup_echo_ok")
-            .exact_field("echo", &Raw(first.as_bytes()))
+            .exact_field("echo", &Raw(first))
             .field("was_duplicate", is_duplicate)
             .send()?;
 
-        let raw = echo.raw();
-        self.first.answered(request.src(), msg_id.as_str(), raw.len(), || raw.into());
+        self.first.answered(request.src(), msg_id.as_str(), b"", echo);
         self.first.mark_handled(request.src(), msg_id.as_str());
         Ok(())
     }

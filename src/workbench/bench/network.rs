@@ -260,7 +260,7 @@ mod tests {
 
         let mut parser = Parser::new();
         let message = UncheckedEnvelope::parse(&mut parser, Line::new(line.as_bytes())).unwrap();
-        network.route(0, &message.check().unwrap(), Duration::ZERO).map(drop)
+        network.route(0, message.check().unwrap(), Duration::ZERO).map(drop)
     }
 
     #[test]

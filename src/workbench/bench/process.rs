@@ -161,7 +161,7 @@ impl<'a> Process<'a> {
         mut handle: impl FnMut(&Envelope<'_>) -> Result<(), NodeError>,
     ) -> Result<(), Error> {
         let mut result = Ok(());
-        self.reader.read(&mut self.lines, |line| {
+        self.reader.read(&mut self.lines, &mut |line| {
             let handled = match line {
                 Read::Message(message) => handle(message),
                 Read::NotMessage(_, error) => Err(NodeError::NotMessage(error)),
