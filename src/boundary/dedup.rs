@@ -35,7 +35,7 @@ impl Default for DedupConfig {
 /// Approximate bytes of an entry without its response.
 const ENTRY_BYTES: usize = 160;
 
-/// The memory of a response is reused for one that is shorter by less than this.
+/// A reused buffer of a response has fewer unused bytes than this.
 const SLACK: usize = 32;
 
 /// Maximum bytes of `src` and `msg_id` together. Requests above this limit are not cached.
@@ -109,9 +109,9 @@ pub(crate) enum Seen<'a> {
 
 impl Dedup {
     pub(crate) fn new(config: DedupConfig) -> Self {
-        // A full cache reuses its oldest entry. With this limit from the start, it would allocate its whole table.
+        // A full cache reuses its oldest entry. `with_hasher` would allocate the whole table at once.
         let mut seen = LruCache::unbounded_with_hasher(RandomState::default());
-        seen.resize(NonZero::new(config.entries).unwrap_or(NonZero::<usize>::MIN));
+        seen.resize(capacity(&config));
         Self {
             config,
             seen,
@@ -250,6 +250,10 @@ impl Dedup {
     #[cold]
     fn unpark(&mut self, key: Key) {
         let Some(entry) = self.parked.remove(&key) else { return };
+        // Only a new request or response removes another entry.
+        if self.seen.len() == self.seen.cap().get() {
+            self.seen.resize(self.seen.cap().saturating_add(1));
+        }
         self.push(key, entry);
         if self.parked.is_empty() {
             self.parked.shrink_to_fit();
@@ -272,9 +276,10 @@ impl Dedup {
         {
             self.retire(key, entry);
         }
+        self.seen.resize(capacity(&self.config));
     }
 
-    /// Takes an entry that has left `seen`. Requests in progress stay, because other limits apply to them.
+    /// Takes an entry that has left `seen`. A request in progress is parked, because other limits apply to them.
     #[inline]
     fn retire(&mut self, key: Key, entry: Entry) {
         self.bytes -= entry.size();
@@ -284,6 +289,10 @@ impl Dedup {
             Response::Uncached => {}
         }
     }
+}
+
+fn capacity(config: &DedupConfig) -> NonZero<usize> {
+    NonZero::new(config.entries).unwrap_or(NonZero::<usize>::MIN)
 }
 
 fn key_of(src: &[u8], msg_id: &[u8]) -> Key {
@@ -425,5 +434,18 @@ mod tests {
         respond(&mut dedup, "c1", "1", "yes");
         assert_eq!(dedup.see(at(14), "c1", "1", 0), cached("yes"));
         assert_eq!(dedup.see(at(20), "c1", "1", 0), Seen::Never);
+    }
+
+    #[test]
+    fn the_duplicate_of_a_parked_request_removes_no_response() {
+        let mut dedup = Dedup::new(DedupConfig { entries: 2, ..DedupConfig::default() });
+        for msg_id in ["1", "2", "3"] {
+            assert_eq!(dedup.see(Instant::START, "c1", msg_id, 0), Seen::Never);
+            if msg_id != "1" {
+                dedup.answered("c1", msg_id, b"t", b"r");
+            }
+        }
+        assert_eq!(dedup.see(Instant::START, "c1", "1", 0), Seen::Uncached);
+        assert_eq!(dedup.see(Instant::START, "c1", "2", 0), Seen::Cached { kind: b"t", response: b"r" });
     }
 }

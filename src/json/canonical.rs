@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::parser::Parser;
+use super::parser::with_parser;
 use super::value::{Kind, Value};
 use super::write::WriteJson as _;
 
@@ -21,11 +21,8 @@ pub(crate) fn canonical(text: &str) -> Cow<'_, str> {
 
     // The parser accepts only objects and arrays, so put the value in an array. The parser also limits the recursion.
     let line = format!("[{text}]");
-    match Parser::new().value(line.as_bytes()) {
-        Ok(array) => {
-            let canonical = canonical_value(array);
-            Cow::Owned(canonical[1..canonical.len() - 1].to_owned())
-        }
+    match with_parser(|parser| parser.value(line.as_bytes()).map(canonical_value)) {
+        Ok(array) => Cow::Owned(array[1..array.len() - 1].to_owned()),
         Err(_) => Cow::Borrowed(text),
     }
 }

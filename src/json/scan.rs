@@ -49,7 +49,7 @@ pub(crate) fn has_newline(text: &[u8]) -> bool {
     }
 }
 
-/// Returns the position of the first backslash from `start` on, or the length of the text. A near one needs no call.
+/// Returns the position of the first backslash from `start` on, or the length of the text. A near one needs no call of `memchr`.
 #[inline]
 pub(crate) fn find_backslash(text: &[u8], start: usize) -> usize {
     match block(text, start).and_then(|head| NonZero::new(equal(head, &[b'\\'; WIDTH]))) {

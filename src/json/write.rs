@@ -96,7 +96,7 @@ fn write_halves<const N: usize>(text: &[u8], out: &mut Vec<u8>) {
 pub(crate) fn write_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
     const QUOTES: &[u8; 32] = &[b'"'; 32];
     let length = before.len() + name.len() + 2 + after.len();
-    // The compiler can search a constant only within a block.
+    // The compiler evaluates the search of a constant only if that is shorter than a block.
     let (first, second) = name.as_bytes().split_at(name.len().min(WIDTH - 1));
     if length <= QUOTES.len() && find_special(first).is_none() && find_special(second).is_none() {
         // Joined on the stack, the parts would be loaded before their stores have ended.

@@ -181,7 +181,7 @@ impl Core {
         if self.writer.peers.contains_key(name) {
             return;
         }
-        let index = u32::try_from(self.peers.len()).expect("the names fit into a line");
+        let index = u32::try_from(self.peers.len()).expect("there are fewer than four billion peers");
         self.writer.peers.insert(name.into(), PeerId(index));
         let breaker = self.config.breaker.map(|config| Box::new(Breaker::new(config)));
         let is_service = SERVICES.contains(&name);

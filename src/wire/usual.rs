@@ -1,4 +1,4 @@
-//! The quick steps of the [walk](super::walk), for fields that have their usual order and spelling.
+//! The usual steps of the [walk](super::walk), for fields that have their usual order and spelling.
 //!
 //! A step accepts only valid JSON, and stops at the first field that it does not recognise. It does not check escapes.
 
@@ -28,7 +28,7 @@ pub(super) struct Window<'t> {
     end: u32,
 }
 
-/// The size of some fields. The tokens include the comma or bracket after the last field.
+/// Number of tokens and tape entries that the steps have read. The tokens include the comma or bracket after the last field.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Steps {
     pub(super) tokens: u32,
@@ -94,7 +94,7 @@ impl<'t> Window<'t> {
         }
         set_borrowed(&mut envelope.src, text.before_end(src as usize + 1..src_end as usize)?)?;
         set_borrowed(&mut envelope.dest, text.before_end(dest as usize + 1..dest_end as usize)?)?;
-        unchecked.doubts = 0;
+        unchecked.invalid_parts = 0;
         Some(narrow(skipped) + 11)
     }
 

@@ -105,7 +105,7 @@ impl<'w> Walk<'w, '_> {
         }
     }
 
-    /// Checks that the line ends after the bracket at an offset. A newline is white space, so that can be in a later line.
+    /// Checks that the line ends after the bracket at an offset. A newline is white space, so the bracket can be in a later line.
     #[inline]
     fn end_at<'t>(&self, at: usize, rest: Starts<'t>) -> Option<Starts<'t>> {
         self.bytes.get(at + 1..self.end)?.iter().all(|&byte| is_white_space(byte)).then_some(rest)
@@ -140,7 +140,7 @@ impl<'w> Walk<'w, '_> {
             }
             b"body" => {
                 unusual.body = Some(value);
-                unchecked.doubts |= BODY;
+                unchecked.invalid_parts |= BODY;
             }
             b"id" => unchecked.set_id(value),
             _ => {
@@ -156,7 +156,7 @@ impl<'w> Walk<'w, '_> {
         let body = &mut self.unchecked.envelope.body;
         (body.kind, body.members) = (Cow::Borrowed(""), Tree::EMPTY);
         (body.msg_id, body.in_reply_to) = (None, None);
-        self.unchecked.doubts &= SRC | DEST;
+        self.unchecked.invalid_parts &= SRC | DEST;
     }
 
     /// Reads a body that begins at `start`. `inside` has the tokens after its bracket, and the `usual` fields are read.
@@ -180,7 +180,7 @@ impl<'w> Walk<'w, '_> {
                 (b',', _, rest) => starts = rest,
                 _ => return None,
             }
-            // Usual fields end only before a field that is not usual.
+            // If the usual steps have stopped at this field, the walk reads it.
             usual = if usual.tokens > 0 { Steps::default() } else { self.usual_fields(starts, count) };
         };
         self.unchecked.envelope.body.members.root = Entry::object(start..end, count);
@@ -223,7 +223,7 @@ impl<'w> Walk<'w, '_> {
         };
         *id = Value::at(body.text, value).as_integer();
         if id.is_none() {
-            self.unchecked.doubts |= RESERVED;
+            self.unchecked.invalid_parts |= RESERVED;
         }
     }
 

@@ -236,7 +236,7 @@ fn calls(kind: &str, burst: usize, count: usize) -> String {
     )
 }
 
-/// Returns requests that cause a call. When enough calls are pending, a random one gets its reply after each request.
+/// Returns requests that cause a call. When enough calls are pending, a random one gets its response after each request.
 fn calls_in_any_order(count: usize) -> String {
     let mut rng = Rng::with_seed(1);
     let (mut lines, mut pending, mut requests) = (String::new(), Vec::new(), 0);
