@@ -11,7 +11,7 @@ use foldhash::fast::RandomState;
 use lru::LruCache;
 use twox_hash::XxHash3_128;
 
-use crate::telemetry::label::{SmallLabel, WHOLE};
+use crate::label::{SmallLabel, WHOLE};
 use crate::time::{Duration, Instant};
 
 /// The limits of the cache. Later versions can add fields, so end a literal with `..DedupConfig::default()`.

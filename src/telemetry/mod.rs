@@ -3,7 +3,6 @@
 #[cfg(feature = "workbench")]
 pub(crate) mod capture;
 mod histogram;
-pub(crate) mod label;
 pub mod metrics;
 pub(crate) mod peer_calls;
 // For the expansion of `state!`.

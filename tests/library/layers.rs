@@ -7,9 +7,10 @@ use std::path::Path;
 use crate::support::repository;
 
 /// The layers of `src`, from the bottom up. Each may import those before it.
-const LAYERS: [&str; 21] = [
+const LAYERS: [&str; 22] = [
     "time",
     "burst",
+    "label",
     "assertions",
     "json",
     "messages",

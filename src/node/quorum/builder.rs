@@ -8,6 +8,7 @@ use serde_core::Serialize;
 use super::table::Caller;
 use super::tally::Tally;
 use super::votes::{NoQuorum, Votes};
+use crate::label::Label;
 use crate::node::call::outcome::Reply;
 use crate::node::context::Context;
 use crate::node::executor::awaited::{Awaited, NewWork};
@@ -16,7 +17,6 @@ use crate::node::executor::shared::{Command, Shared};
 use crate::node::executor::waiters::{Completion, WaiterKey};
 use crate::node::output::fields::{NewBody, builder};
 use crate::rpc::retry::Policy;
-use crate::telemetry::label::Label;
 
 /// A quorum call that is being built: see [`Handle::quorum_with`]. `S` is the handle or the context.
 ///

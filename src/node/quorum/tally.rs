@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::{mem, thread};
 
 use super::votes::{NoQuorum, Votes};
+use crate::label::{Label, WHOLE};
 use crate::node::call::outcome::{CallOutcome, OwnedReply, Reply};
 use crate::node::executor::cancellation::Cancellation;
 use crate::node::output::fields::NewBody;
@@ -12,7 +13,6 @@ use crate::node::spare::CAPACITY_KEPT;
 use crate::rpc::effects::Origin;
 use crate::rpc::pending::CallKey;
 use crate::rpc::retry::Policy;
-use crate::telemetry::label::{Label, WHOLE};
 
 /// Maximum number of receivers of a tally that a later call reuses.
 const RECEIVERS_KEPT: usize = 64;

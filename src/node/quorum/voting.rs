@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use super::table::{Caller, OpenQuorum};
 use super::tally::{QuorumKey, Tally, VoteKey};
+use crate::label::{Label, WHOLE};
 use crate::node::call::builder::CallId;
 use crate::node::call::callbacks::Recipient;
 use crate::node::call::outcome::{CallError, CallOutcome};
@@ -12,7 +13,6 @@ use crate::node::context::{Context, QuorumCallback};
 use crate::node::executor::cancellation::cancelled;
 use crate::node::executor::shared::Command;
 use crate::node::executor::waiters::{Completion, WaiterKey, Work};
-use crate::telemetry::label::{Label, WHOLE};
 
 impl<H: 'static> Context<'_, H> {
     /// Runs [`Command::SendQuorum`].
