@@ -483,3 +483,57 @@ fn a_generated_record_is_refused_or_equal_after_a_restart() {
         assert_eq!(written, recovered, "seed {seed}");
     }
 }
+
+/// Returns whether a record is accepted. Checks that it is read back then.
+fn is_stored<T: Serialize + DeserializeOwned + PartialEq + Debug + Clone + 'static>(record: &T) -> bool {
+    let copy = record.clone();
+    let handler = handler_fn(move |request, cx| {
+        cx.persist_with(&copy)?;
+        cx.reply(request, "ok").send()
+    });
+    let mut cluster = n1(handler, Config::default());
+    let response = cluster.ask("n1", json!({"type": "persist"}));
+    let Some(stored) = cluster.records("n1").next() else {
+        assert!(response["text"].as_str().unwrap().ends_with("found one of 128 bits"), "{response}");
+        return false;
+    };
+    assert_eq!(&parse_record::<T>(stored).unwrap(), record);
+    true
+}
+
+#[test]
+fn an_integer_of_128_bits_is_refused_where_serde_cannot_read_it() {
+    #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+    struct Time {
+        name: String,
+        millis: Vec<Option<i128>>,
+    }
+    #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        Wide { millis: u128 },
+        Narrow { millis: u64 },
+        Inner(Time),
+        Map(BTreeMap<String, u128>),
+    }
+    #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+    #[serde(tag = "type", content = "value")]
+    enum Adjacent {
+        Wide { millis: u128 },
+    }
+    #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+    struct Flat {
+        #[serde(flatten)]
+        time: Time,
+    }
+
+    let time = Time { name: "a".to_owned(), millis: vec![Some(-1)] };
+    for tagged in
+        [Tagged::Wide { millis: 1 }, Tagged::Inner(time.clone()), Tagged::Map([("a".to_owned(), 1)].into())]
+    {
+        assert!(!is_stored(&tagged) && !is_stored(&[Some(tagged)]));
+    }
+    assert!(!is_stored(&Flat { time: time.clone() }));
+    assert!(is_stored(&(Tagged::Narrow { millis: 1 }, u128::MAX, time)));
+    assert!(is_stored(&Adjacent::Wide { millis: u128::MAX }));
+}

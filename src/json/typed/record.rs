@@ -4,7 +4,7 @@ use serde_core::{Deserialize, Serialize};
 
 use super::locate::{explain, path_of_end};
 use super::read::{Marks, Reader, Source};
-use super::record_rules::{INTEGER_MARK, KEY_MARK};
+use super::record_rules::{INTEGER_MARK, KEY_MARK, write_as};
 use super::unwritable::{Unwritable, Written};
 use super::write::{RECORD, Writer};
 use crate::json::error::SchemaError;
@@ -18,7 +18,7 @@ use crate::json::value::Value;
 /// If the record would be read back as another value. The error begins with the path of that value.
 #[inline]
 pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>) -> Written {
-    record.serialize(Writer::<RECORD> { out }).map_err(|error| with_path(&error, out))
+    write_as(false, || record.serialize(Writer::<RECORD> { out })).map_err(|error| with_path(&error, out))
 }
 
 /// Reads a record of any version.

@@ -8,12 +8,14 @@
 //! | `Some` around a value that is written as `null` | refused |
 //! | two equal keys in an object | refused |
 //! | a key of a flattened map that is no string | refused |
+//! | an integer of 128 bits inside `tag` or beside `flatten`, where serde may use its buffer | refused |
 //! | a key of an integer type | has quotes, and an [`INTEGER_MARK`] |
 //! | any other key that is a number, `true` or `false` | has quotes, and a [`KEY_MARK`] |
 //!
 //! The last two kinds cannot be refused. `Serialize` does not show whether a type will request a number from the reader, as
 //! `u64` does, or any value, as an `untagged` enum and serde's buffer do.
 
+use std::cell::Cell;
 use std::iter;
 
 use super::unwritable::{Unwritable, Written};
@@ -25,6 +27,30 @@ pub(super) const KEY_MARK: u8 = b'\n';
 
 /// The same for a key of an integer type. serde's buffer gets it as a string first, because many types parse it from one.
 pub(super) const INTEGER_MARK: u8 = b'\t';
+
+thread_local! {
+    /// Whether serde would read the value that is being written from its buffer. A writer has no state, so that it stays
+    /// in a register.
+    static IS_BUFFERED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Writes a record, or a part of it that serde would read from its buffer.
+pub(super) fn write_as(is_buffered: bool, write: impl FnOnce() -> Written) -> Written {
+    let outer = IS_BUFFERED.replace(is_buffered);
+    let written = write();
+    IS_BUFFERED.set(outer);
+    written
+}
+
+/// Refuses an integer of 128 bits if serde would read it from its buffer.
+pub(super) fn check_wide_integer() -> Written {
+    if !IS_BUFFERED.get() {
+        return Ok(());
+    }
+    Err(Unwritable::new(
+        "expected an integer of at most 64 bits inside `tag` or beside `flatten`, found one of 128 bits",
+    ))
+}
 
 #[cold]
 pub(super) fn not_finite(found: f64) -> Unwritable {

@@ -87,7 +87,7 @@ pub(super) fn is_plain_key<K>() -> bool {
 ///
 /// If this misses our reader, a `Value` in a body is an error. If it misses our writer, a `Value` loses its spelling.
 #[inline(always)]
-pub(super) fn is_same_type<A, B>() -> bool {
+pub(super) fn is_same_type<A: ?Sized, B: ?Sized>() -> bool {
     type_name::<A>() == type_name::<B>()
 }
 

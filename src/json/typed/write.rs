@@ -10,13 +10,14 @@ use serde_core::ser::{self, Serialize};
 use super::name::{RAW_VALUE, is_exact, is_json_text};
 use super::probe::{as_natural, as_short_string, take_accepted};
 use super::record_rules::{
-    INTEGER_MARK, KEY_MARK, check_keys, flattened_key, not_finite, repeated_key, some_null,
+    INTEGER_MARK, KEY_MARK, check_keys, check_wide_integer, flattened_key, not_finite, repeated_key,
+    some_null, write_as,
 };
 use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use super::tables::{sorts_collection, sorts_entries};
-use super::type_names::{is_flattened_key, is_integer, is_integer_key, is_plain_key};
+use super::type_names::{is_flattened_key, is_integer, is_integer_key, is_plain_key, is_same_type};
 use super::unwritable::{Unwritable, WRONG_KEY, Written};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
@@ -153,6 +154,9 @@ macro_rules! scalars {
         fn $method(self, value: $scalar) -> Written {
             if !is_value(FORM) {
                 return Err(no_object());
+            }
+            if const { FORM == RECORD && size_of::<$scalar>() == 16 } {
+                check_wide_integer()?;
             }
             value.write_json(self.out);
             Ok(())
@@ -313,7 +317,8 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_map(self, length: Option<usize>) -> Result<Map<'o, FORM>, Unwritable> {
-        Ok(Map { object: self.object()?, unsorted: None, lacks_length: length.is_none() })
+        let object = Parts { is_buffered: FORM == RECORD && length.is_none(), ..self.object()? };
+        Ok(Map { object, unsorted: None, lacks_length: length.is_none() })
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -388,13 +393,22 @@ pub(super) struct Parts<'o, const FORM: Form> {
     end: &'static str,
     /// In a record, the position of the opening bracket of an object.
     start: usize,
+    /// In a record, whether serde would read the further values of an object from its buffer.
+    is_buffered: bool,
 }
 
 impl<'o, const FORM: Form> Parts<'o, FORM> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     const fn new(out: &'o mut Vec<u8>, end: &'static str) -> Self {
         let start = if FORM == RECORD { out.len() } else { 0 };
-        Self { out, is_first: !matches!(FORM, FIELDS | VARIANT), has_type: FORM != WHOLE, end, start }
+        Self {
+            out,
+            is_first: !matches!(FORM, FIELDS | VARIANT),
+            has_type: FORM != WHOLE,
+            end,
+            start,
+            is_buffered: false,
+        }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -419,13 +433,24 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         check_key::<FORM>(key.as_bytes(), &mut self.has_type)?;
         if FORM == RECORD {
             self.check_against_tag(key)?;
+            // In derived code, only the field of `#[serde(tag)]` is a string without a reference.
+            self.is_buffered |= self.is_first && is_same_type::<T, str>();
         }
         if mem::replace(&mut self.is_first, false) {
             write_name("", key, ":", self.out);
         } else {
             write_name(",", key, ":", self.out);
         }
-        write_part::<FORM>(value, self.out).map_err(|error| error.inside(key))
+        self.value(value).map_err(|error| error.inside(key))
+    }
+
+    /// Writes the value of a member.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn value(&mut self, value: &(impl Serialize + ?Sized)) -> Written {
+        if const { FORM == RECORD } && self.is_buffered {
+            return write_as(true, || write_part::<FORM>(value, self.out));
+        }
+        write_part::<FORM>(value, self.out)
     }
 
     /// Refuses a field with the name of the first field. `#[serde(tag)]` puts that field before those of any struct.
@@ -464,7 +489,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         value: &(impl Serialize + ?Sized),
     ) -> Result<Range<usize>, Unwritable> {
         let key = self.key(key)?;
-        write_part::<FORM>(value, self.out)?;
+        self.value(value)?;
         Ok(key)
     }
 
@@ -674,7 +699,7 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
-        write_part::<FORM>(value, self.object.out)
+        self.object.value(value)
     }
 
     fn serialize_entry<K, V>(&mut self, key: &K, value: &V) -> Written
@@ -684,6 +709,10 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     {
         if const { FORM == RECORD } && self.lacks_length && is_flattened_key::<K>() {
             check_flattened_key(key, self.object.out)?;
+        }
+        if const { FORM == RECORD } {
+            self.object.is_buffered |=
+                self.object.is_first && is_same_type::<K, str>() && is_same_type::<V, str>();
         }
         if sorts_entries::<K>() {
             let key = self.object.member(key, value)?;
