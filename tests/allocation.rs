@@ -506,3 +506,88 @@ fn allocations_are_counted() {
     drop(std::hint::black_box(vec![1u8; 100]));
     assert_eq!(ALLOCATIONS.get() - before, 1);
 }
+
+/// For each request of a client, it sends 100 requests that take effect once. Its log has one record.
+struct Sender;
+
+impl Handler for Sender {
+    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+        cx.persist("first");
+    }
+
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let call = |kind, cx: &mut Context<'_, Self>| {
+            Ok(cx.call("n2", kind).policy(Policy::until_acknowledged()).exactly_once().forget()?)
+        };
+        match request.kind() {
+            "calls" => (0..100).try_for_each(|_| call("add", cx)),
+            "deliveries" => {
+                (0..100).try_for_each(|_| cx.deliver_with("n2", &serde_json::json!({"type": "add"})))
+            }
+            "add" => cx.reply(request, "add_ok").send(),
+            "stay open" => call("ignore", cx),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// A node with a log that is only in memory.
+struct Durable {
+    node: Node<Sender>,
+    /// Bytes of the records from the last one that has replaced the records of calls.
+    log_bytes: usize,
+}
+
+impl Durable {
+    fn new(id: &str) -> Self {
+        let mut durable = Self { node: Node::new(Sender, Config::default()), log_bytes: 0 };
+        let body = format!(r#"{{"type":"init","msg_id":1,"node_id":"{id}","node_ids":["n1","n2"]}}"#);
+        durable.handle(format!(r#"{{"src":"c1","dest":"{id}","body":{body}}}"#).as_bytes());
+        durable
+    }
+
+    fn handle(&mut self, lines: &[u8]) -> Vec<u8> {
+        let mut out = OutBuffer::new();
+        for line in lines.trim_ascii_end().split(|&byte| byte == b'\n') {
+            self.node.handle_line(Instant::START, Line::new(line), &mut out);
+        }
+        while let Some(records) = self.node.poll_persist() {
+            for record in records.iter() {
+                self.log_bytes = record.len() + if record == b"\xff\0$once\0" { 0 } else { self.log_bytes };
+            }
+            self.node.handle_durable(&mut out);
+        }
+        self.node.handle_written(Instant::START);
+        out.waiting().to_vec()
+    }
+}
+
+#[test]
+fn memory_and_log_grow_only_with_the_calls_that_are_open() {
+    for (first, kind) in [("calls", "calls"), ("deliveries", "deliveries"), ("stay open", "calls")] {
+        let (mut n1, mut n2) = (Durable::new("n1"), Durable::new("n2"));
+        let mut round = |kind: &str| {
+            let requests =
+                n1.handle(format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"{kind}"}}}}"#).as_bytes());
+            let responses = n2.handle(&requests);
+            if !responses.is_empty() {
+                n1.handle(&responses);
+            }
+            (LIVE.get(), n1.log_bytes + n2.log_bytes)
+        };
+        round(first);
+
+        let mut peaks = |rounds| {
+            let sizes = (0..rounds).map(|_| round(kind));
+            sizes
+                .reduce(|(memory, log), (other_memory, other_log)| {
+                    (memory.max(other_memory), log.max(other_log))
+                })
+                .unwrap()
+        };
+        let (early, late) = (peaks(100), peaks(900));
+        assert!(late.0 < early.0 + 50_000 && late.1 < early.1 + 50_000, "{first}: {early:?}, then {late:?}");
+        assert_eq!(n2.node.counters().duplicates_answered, 0);
+        assert_eq!(n1.node.pending_calls(), usize::from(first == "stay open"));
+    }
+}

@@ -2,6 +2,8 @@
 //!
 //! A duplicate has the same sender, `msg_id` and content as an earlier request. By default, the cache has the newest 10,000
 //! responses, each for five seconds. Errors are cached too, so the retry of a refused request needs a new `msg_id`.
+//!
+//! The retries of this library have new ids. With a cache, they run [exactly once](crate::node::Call::exactly_once).
 
 use std::collections::HashMap;
 use std::mem;
@@ -17,7 +19,9 @@ use crate::time::{Duration, Instant};
 /// The limits of the cache. Later versions can add fields, so end a literal with `..DedupConfig::default()`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DedupConfig {
-    /// Maximum number of requests. The least recently seen request is removed first. Requests in progress are kept beyond this limit.
+    /// Maximum number of requests. The least recently seen request is removed first.
+    ///
+    /// Requests in progress are kept beyond this limit.
     pub entries: usize,
     /// Approximate maximum size in bytes. A response larger than half of this limit is not cached.
     pub bytes: usize,

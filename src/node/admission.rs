@@ -35,7 +35,8 @@ impl Core {
         let is_ours = self.is_receiver(envelope);
         // A request before `init` is refused, and has to stay so.
         let is_request = (is_ours || self.cluster.is_none()) && envelope.body.in_reply_to.is_none();
-        if !is_request || envelope.body.kind == "init" {
+        let is_named = envelope.body.has_call_name() && self.find_name(envelope).is_some();
+        if !is_request || is_named || envelope.body.kind == "init" {
             return Admitted::Other(start);
         }
 

@@ -16,13 +16,18 @@ pub struct Config {
     /// The smallest `msg_id` of a call. If `None`, the reactor chooses another number at each start, so a late reply to an
     /// earlier process of the node matches no call of this process.
     pub first_call_id: Option<u64>,
-    /// Maximum pending calls. Further calls fail with code 11 and are not sent.
+    /// Maximum pending calls. Further calls fail with code 11 and are not sent. For an unresponsive peer, the
+    /// limit is a tenth lower.
     pub max_pending: usize,
     /// Maximum tasks of async code. Further requests that need a task get error 11.
+    ///
+    /// For each unresponsive peer, as many tasks can wait in addition. Further tasks get code 11 if they call that peer.
     ///
     /// It also limits the closures of [`Handle::blocking`](super::Handle::blocking), and the pending calls of the node
     /// `lin-kv`. A node keeps about 150 bytes for each task of its peak. The allocator can keep more.
     pub max_waiting: usize,
+    /// Maximum [deliveries](super::Context::deliver_with) that wait for one peer. Further ones fail with code 11.
+    pub max_deliveries: usize,
     /// Maximum commands from other threads in the queue. If it is full, [`Remote::run`](super::Remote::run) fails.
     pub max_remote: usize,
     /// Time after a client's request at which the deferred response is dropped. Clients time out after 5 s. If a node
@@ -36,6 +41,8 @@ pub struct Config {
     /// The circuit breaker for calls to unresponsive peers, or `None` for no breaker.
     pub breaker: Option<BreakerConfig>,
     /// The cache of responses for duplicate requests. With `None`, the node handles duplicates like other requests.
+    ///
+    /// With a cache, a call with several attempts runs [exactly once](super::Call::exactly_once), unless it goes to a service.
     pub dedup: Option<DedupConfig>,
     /// Faults to inject into the messages that the node sends, from the start.
     pub chaos: Option<ChaosConfig>,
@@ -103,19 +110,22 @@ impl Config {
             (top, base) => top.or(base),
         };
         overlay!(self over base: Self {
-            seed, first_call_id, max_pending, max_waiting, max_remote, answer_within, chaos, trace_size, loses_acknowledged_writes
+            seed, first_call_id, max_pending, max_waiting, max_deliveries, max_remote, answer_within, chaos, trace_size, loses_acknowledged_writes
         } dedup, breaker, overrides)
     }
 }
 
 impl Default for Config {
-    /// Any seed, 1,000,000 calls, 10,000 tasks, 1,000 commands, 4.5 s, 100 messages. No breaker, cache or faults.
+    /// Any seed, 1,000,000 calls, 10,000 tasks, 100,000 deliveries, 1,000 commands, 4.5 s, 100 messages.
+    ///
+    /// No breaker, cache or faults.
     fn default() -> Self {
         Self {
             seed: Self::ANY_SEED,
             first_call_id: None,
             max_pending: 1_000_000,
             max_waiting: 10_000,
+            max_deliveries: 100_000,
             max_remote: 1000,
             answer_within: Duration::from_millis(4500),
             breaker: None,

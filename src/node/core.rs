@@ -11,14 +11,17 @@ use super::durability::TurnLog;
 use super::executor::rounds::Rounds;
 use super::executor::view::View;
 use super::executor::workers::Workers;
+use super::once::journal::Journal;
+use super::once::outbox::Outbox;
 use super::output::writer::MessageWriter;
 use super::overdue::Overdue;
 use super::timers::TimerEvent;
 use crate::boundary::Boundary;
 use crate::label::{Label, WHOLE};
-use crate::rpc::breaker::Breaker;
+use crate::rpc::link::Link;
 use crate::rpc::pending::PeerId;
 use crate::store::BadRecord;
+use crate::telemetry::line_limit::LineLimit;
 use crate::time::Instant;
 use crate::timer::Wheel;
 use crate::wire::envelope::Envelope;
@@ -32,6 +35,10 @@ pub(super) struct Core {
     pub(super) writer: MessageWriter,
     /// Records that are not durable yet, and the output that depends on them.
     pub(super) log: TurnLog,
+    pub(super) journal: Journal,
+    pub(super) outbox: Outbox,
+    /// See [`start`](Self::start).
+    pub(super) start: Option<u64>,
     /// Injected faults and the cache for duplicate requests.
     pub(super) boundary: Boundary,
     /// When the input of this turn arrived, if it arrived before the turn.
@@ -41,6 +48,10 @@ pub(super) struct Core {
     pub(super) view: Rc<View>,
     /// The nodes of the cluster and the services, which this node can call.
     pub(super) peers: Vec<Peer>,
+    /// Number of links that [await a message](Link::awaits_message).
+    pub(super) peers_with_timeouts: u32,
+    /// Limits the lines about forgotten calls that have failed.
+    pub(super) failed_calls: LineLimit,
     /// The timers of the handler and the timeouts of calls.
     pub(super) wheel: Wheel<TimerEvent>,
     /// Whether the timers of a turn start with [`Node::start_timers`](super::Node::start_timers).
@@ -62,9 +73,7 @@ pub(super) struct Peer {
     /// The id again, for quick comparisons.
     pub(super) name: Label<WHOLE>,
     pub(super) is_service: bool,
-    pub(super) breaker: Option<Box<Breaker>>,
-    /// The node's next `msg_id` at the last failure that the breaker has counted.
-    pub(super) id_after_failure: u64,
+    pub(super) link: Option<Box<Link>>,
 }
 
 impl Core {
@@ -81,6 +90,11 @@ impl Core {
             clock: None,
             view: Rc::new(View::new()),
             peers: Vec::new(),
+            peers_with_timeouts: 0,
+            failed_calls: LineLimit::default(),
+            journal: Journal::default(),
+            outbox: Outbox::new(),
+            start: None,
             wheel: Wheel::new(),
             holds_timers: false,
             first_held: Instant::END,
@@ -183,15 +197,11 @@ impl Core {
         }
         let index = u32::try_from(self.peers.len()).expect("there are fewer than four billion peers");
         self.writer.peers.insert(name.into(), PeerId(index));
-        let breaker = self.config.breaker.map(|config| Box::new(Breaker::new(config)));
+        let Config { breaker, dedup, .. } = self.config;
+        // With `dedup`, retries have names.
+        let link = (breaker.is_some() || dedup.is_some()).then(|| Box::new(Link::new(breaker)));
         let is_service = SERVICES.contains(&name);
-        self.peers.push(Peer {
-            id: name.into(),
-            name: Label::new(name),
-            is_service,
-            breaker,
-            id_after_failure: 0,
-        });
+        self.peers.push(Peer { id: name.into(), name: Label::new(name), is_service, link });
     }
 }
 

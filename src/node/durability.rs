@@ -9,7 +9,7 @@
 use std::mem;
 
 use super::timers::TimerEvent;
-use crate::store::{Halt, Records};
+use crate::store::{CALLS_MARK, Halt, Records};
 use crate::time::{Duration, Instant};
 use crate::timer::{TimerKey, Wheel};
 use crate::wire::out::OutBuffer;
@@ -76,6 +76,25 @@ impl TurnLog {
             self.halt.get_or_insert_with(|| Box::new(Halt::NoFolder));
         }
         &mut self.next
+    }
+
+    /// Halts the node if a record of the handler could be taken for a record of calls.
+    #[inline]
+    pub(super) fn check_mark(&mut self, record: &[u8]) {
+        if record.starts_with(CALLS_MARK) {
+            self.refusal =
+                Some("a record cannot be stored: its first 8 bytes are reserved for the node's calls".into());
+            self.halt_after_refusal();
+        }
+    }
+
+    /// Like [`records`](Self::records), for the node's own records. They are no use of the log by the handler.
+    pub(super) const fn records_of_calls(&mut self) -> &mut Records {
+        &mut self.next
+    }
+
+    pub(super) const fn is_used(&self) -> bool {
+        self.is_used
     }
 
     /// Records that the node uses its log. After a panic, the node halts. Returns whether this is the first use.

@@ -5,6 +5,7 @@ use serde_core::Deserialize;
 use super::config::Config;
 use super::context::Context;
 use super::handler::{Handler, unexpected_record};
+use super::once::failed::FailedDelivery;
 use super::request::Request;
 use crate::json::typed::FirstError;
 use crate::store::BadRecord;
@@ -82,6 +83,12 @@ pub trait TypedHandler: Sized + 'static {
         let _ = cx;
     }
 
+    /// Called for a delivery that has ended with an error: see [`Handler::on_failed_delivery`].
+    fn on_failed_delivery(&mut self, failed: FailedDelivery<'_>, cx: &mut Context<'_, Self>) {
+        let _ = cx;
+        failed.log();
+    }
+
     /// Whether the node may start with a copy of a data folder: see [`Handler::accepts_copied_data`].
     fn accepts_copied_data(&self) -> bool {
         false
@@ -121,6 +128,10 @@ impl<H: TypedHandler> Handler for H {
 
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         TypedHandler::on_shutdown(self, cx);
+    }
+
+    fn on_failed_delivery(&mut self, failed: FailedDelivery<'_>, cx: &mut Context<'_, Self>) {
+        TypedHandler::on_failed_delivery(self, failed, cx);
     }
 
     fn accepts_copied_data(&self) -> bool {

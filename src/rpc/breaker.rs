@@ -1,7 +1,11 @@
 //! A circuit breaker: it stops calls to an unresponsive peer.
 //!
-//! It admits and counts calls, not attempts. An admitted call gets all attempts of its policy, and only its result counts. So a
-//! slow peer that responds within the policy has no failure.
+//! It has two parts. The first counts the calls that fail, and then refuses new calls for a while. It stops no attempt of
+//! an admitted call, so a slow peer that responds within the policy has no failure.
+//!
+//! The second part stops retries. If a peer sends nothing for a cool-down, while [`BreakerConfig::failures`] attempts time
+//! out, it gets one retry in each cool-down. The others wait, up to their deadline. After 5 s, it also gets only one new
+//! call in each cool-down. Any message from the peer ends this, also a late response.
 
 use fastrand::Rng;
 
@@ -33,6 +37,14 @@ impl Default for BreakerConfig {
 pub(crate) struct Breaker {
     config: BreakerConfig,
     state: State,
+    last_failure: Failure,
+}
+
+/// Why a call has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    Timeout,
+    Refusal,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +59,18 @@ enum State {
 
 impl Breaker {
     pub(crate) const fn new(config: BreakerConfig) -> Self {
-        Self { config, state: State::Closed { failures: 0 } }
+        Self { config, state: State::Closed { failures: 0 }, last_failure: Failure::Refusal }
+    }
+
+    pub(crate) const fn config(&self) -> BreakerConfig {
+        self.config
+    }
+
+    /// Closes the breaker if a timeout was its last failure, because the peer has sent a message.
+    pub(crate) fn forget_timeouts(&mut self) {
+        if self.last_failure == Failure::Timeout {
+            self.state = State::Closed { failures: 0 };
+        }
     }
 
     /// Whether a call is allowed. Then pass its result to [`succeeded`](Self::succeeded) or [`failed`](Self::failed).
@@ -90,7 +113,8 @@ impl Breaker {
         }
     }
 
-    pub(crate) fn failed(&mut self, now: Instant, rng: &mut Rng) {
+    pub(crate) fn failed(&mut self, now: Instant, failure: Failure, rng: &mut Rng) {
+        self.last_failure = failure;
         match &mut self.state {
             State::Closed { failures } if *failures + 1 < self.config.failures => *failures += 1,
             State::Open { .. } => {}
@@ -118,13 +142,13 @@ mod tests {
 
     fn fail(breaker: &mut Breaker, count: u32, now: Instant) {
         for _ in 0..count {
-            breaker.failed(now, &mut Rng::with_seed(1));
+            breaker.failed(now, Failure::Timeout, &mut Rng::with_seed(1));
         }
     }
 
     /// Returns a breaker whose cool-down ends at 100 ms.
     fn open_breaker() -> Breaker {
-        Breaker { config: CONFIG, state: State::Open { until: at(100) } }
+        Breaker { state: State::Open { until: at(100) }, ..Breaker::new(CONFIG) }
     }
 
     /// Returns the number of allowed calls among ten that have no result.
@@ -158,7 +182,7 @@ mod tests {
         let mut ends = BTreeSet::new();
         for _ in 0..100 {
             let mut breaker = Breaker::new(config);
-            breaker.failed(at(1), &mut rng);
+            breaker.failed(at(1), Failure::Timeout, &mut rng);
             let State::Open { until } = breaker.state else { panic!("{breaker:?}") };
             ends.insert(until.as_micros());
         }
@@ -252,7 +276,7 @@ mod tests {
                 assert_eq!(breaker.allows(now), call != 'x', "{call} at {millis} ms");
                 match call {
                     '+' => breaker.succeeded(),
-                    '-' => breaker.failed(now, &mut rng),
+                    '-' => breaker.failed(now, Failure::Timeout, &mut rng),
                     _ => {}
                 }
             }

@@ -15,7 +15,7 @@ use super::error::LogError;
 use super::header::{FILE_VERSION, Header};
 use super::record::Records;
 use super::staged::StagedFile;
-use super::tables;
+use super::tables::{self, Length};
 
 /// The file is compacted if it exceeds the log's length times this factor, plus [`SPARE_BYTES`]. redb doubles a full file.
 const GROWTH_MAX: u64 = 3;
@@ -37,8 +37,8 @@ const CACHE_BYTES: usize = 16 << 20;
 pub(super) struct Database {
     redb: redb::Database,
     file: StagedFile,
-    /// The length of the log in bytes. `None` until the log is recovered.
-    length: Option<u64>,
+    /// `None` until the log is recovered.
+    length: Option<Length>,
     /// Whether the last commit in the file was unfinished or damaged, so that the log lacks it.
     pub(super) has_dropped_commit: bool,
 }
@@ -50,8 +50,8 @@ impl Database {
         file.release()?;
 
         let redb = builder().create_with_backend(file.clone())?;
-        tables::write(&redb, &Records::default(), true)?;
-        Ok(Self { redb, file, length: Some(0), has_dropped_commit: false })
+        let length = tables::write(&redb, &Records::default(), true, Length::default())?;
+        Ok(Self { redb, file, length: Some(length), has_dropped_commit: false })
     }
 
     /// Opens a log, and verifies the checksums of redb. The file does not change until the log is recovered.
@@ -92,14 +92,14 @@ impl Database {
 
     /// Commits records to a recovered log.
     pub(super) fn commit(&mut self, records: &Records) -> Result<(), LogError> {
-        assert!(self.is_recovered(), "a commit before the recovery would be held in memory");
-        self.length = Some(tables::write(&self.redb, records, records.replaces())?);
+        let length = self.length.expect("a commit before the recovery would be held in memory");
+        self.length = Some(tables::write(&self.redb, records, records.replaces(), length)?);
         Ok(())
     }
 
     /// Compacts the file if it is much longer than the log, and extends it if it is nearly full.
     pub(super) fn resize(&mut self) -> Result<(), LogError> {
-        let Some(length) = self.length else { return Ok(()) };
+        let Some(length) = self.length.map(Length::total) else { return Ok(()) };
         let file_len = self.file.len()?;
 
         if file_len > GROWTH_MAX * length + SPARE_BYTES {
@@ -142,6 +142,8 @@ mod tests {
     use redb::backends::InMemoryBackend;
 
     use super::*;
+    use crate::store::CALLS_MARK;
+    use redb::{ReadableDatabase as _, ReadableTable as _};
 
     #[test]
     fn a_long_file_grows_by_half() {
@@ -150,7 +152,7 @@ mod tests {
         records.push(&[0; 15_000]);
 
         let mut lengths = Vec::new();
-        while database.length < Some(30 << 20) {
+        while database.length.map(Length::total) < Some(30 << 20) {
             database.commit(&records).unwrap();
             database.resize().unwrap();
             lengths.push(database.file.len().unwrap());
@@ -164,14 +166,32 @@ mod tests {
     }
 
     #[test]
+    fn only_a_log_with_calls_has_version_4() {
+        let mut database = Database::create(InMemoryBackend::new()).unwrap();
+        for (record, replaces, version) in
+            [(&b"1"[..], false, 3), (b"2", true, 3), (CALLS_MARK, false, 4), (b"3", true, 4)]
+        {
+            let mut records = Records::default();
+            if replaces {
+                records.replace(record);
+            } else {
+                records.push(record);
+            }
+            database.commit(&records).unwrap();
+            let format = database.redb.begin_read().unwrap().open_table(tables::FORMAT).unwrap();
+            assert_eq!(format.get(()).unwrap().unwrap().value(), version);
+        }
+    }
+
+    #[test]
     fn an_unknown_version_is_refused() {
         let mut database = Database::create(InMemoryBackend::new()).unwrap();
         let transaction = database.redb.begin_write().unwrap();
-        transaction.open_table(tables::FORMAT).unwrap().insert((), 4).unwrap();
+        transaction.open_table(tables::FORMAT).unwrap().insert((), 5).unwrap();
         transaction.commit().unwrap();
 
         let error = database.recover(&mut |_| Ok(())).unwrap_err().in_folder("n1".as_ref());
-        let expected = "data folder n1: its log has version 4, which needs a newer messenger;";
+        let expected = "data folder n1: its log has version 5, which needs a newer messenger;";
         assert!(error.to_string().starts_with(expected), "{error}");
     }
 

@@ -5,28 +5,37 @@
 //! | 1 | each record by its number, after a checksum of four bytes |
 //! | 2 | each [block](super::blocks) by its number, with a checksum |
 //! | 3 | the same. A record of JSON can mark its keys that are no strings, which a program for version 2 would merge |
+//! | 4 | the same, and the table `calls` has the [records of calls](super#calls) in blocks. A log without these keeps version 3 |
 //!
 //! Numbers start at 0 and have no gaps, so a missing part is detected. Versions 1 and 2 use one name with other types, so a
 //! program for version 1 refuses a newer log and does not take it for an empty one.
 
 use redb::{
     Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError,
+    WriteTransaction,
 };
 
 use super::backend::TakeRecord;
 use super::blocks::{BLOCK_LEN, Decoder, encode};
 use super::error::LogError;
-use super::record::Records;
+use super::record::{CALLS_MARK, Records};
 
 /// The version that this program writes.
 const VERSION: u64 = 3;
+
+/// The version of a log from its first record of a call on.
+const VERSION_WITH_CALLS: u64 = 4;
+
+type Blocks = TableDefinition<'static, u64, (u32, &'static [u8])>;
 
 /// The version of the log's format. A log without this table has version 1.
 pub(super) const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
 
 pub(super) const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
 
-const BLOCKS: TableDefinition<'_, u64, (u32, &[u8])> = TableDefinition::new("records");
+const BLOCKS: Blocks = TableDefinition::new("records");
+
+const CALLS: Blocks = TableDefinition::new("calls");
 
 /// A table that no commit contains.
 const SCRATCH: TableDefinition<'_, (), &[u8]> = TableDefinition::new("scratch");
@@ -36,27 +45,30 @@ pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), LogE
     let transaction = database.begin_read()?;
     match version(&transaction)? {
         1 => read_version_1(&transaction, take),
-        2..=VERSION => read_blocks(&transaction, take),
-        newer if newer > VERSION => Err(LogError::newer("its log", newer, VERSION)),
+        2..=VERSION => read_blocks(&transaction, BLOCKS, 1, take).map(drop),
+        VERSION_WITH_CALLS => {
+            let next = read_blocks(&transaction, BLOCKS, 1, take)?;
+            read_blocks(&transaction, CALLS, next, take).map(drop)
+        }
+        newer if newer > VERSION_WITH_CALLS => Err(LogError::newer("its log", newer, VERSION_WITH_CALLS)),
         other => Err(LogError::Io(
-            format!("unknown format: found version {other}, expected 1 to {VERSION}").into(),
+            format!("unknown format: found version {other}, expected 1 to {VERSION_WITH_CALLS}").into(),
         )),
     }
 }
 
-/// Converts a log of an earlier version, in one transaction. Returns the length of the log in bytes.
-pub(super) fn migrate(database: &Database) -> Result<u64, LogError> {
+/// Converts a log of an earlier version, in one transaction. Returns its length.
+pub(super) fn migrate(database: &Database) -> Result<Length, LogError> {
     let found = version(&database.begin_read()?)?;
     if found == 2 {
         let transaction = database.begin_write()?;
         transaction.open_table(FORMAT)?.insert((), VERSION)?;
         transaction.commit()?;
     }
-    if (2..=VERSION).contains(&found) {
-        let blocks = database.begin_read()?.open_table(BLOCKS)?;
-        let Some((number, sealed)) = blocks.last()? else { return Ok(0) };
-        let (_checksum, block) = sealed.value();
-        return Ok(length(number.value(), block));
+    if found >= 2 {
+        let transaction = database.begin_read()?;
+        let calls = if found == VERSION_WITH_CALLS { Some(table_len(&transaction, CALLS)?) } else { None };
+        return Ok(Length { records: table_len(&transaction, BLOCKS)?, calls });
     }
 
     let mut records = Records::default();
@@ -64,32 +76,78 @@ pub(super) fn migrate(database: &Database) -> Result<u64, LogError> {
         records.push(record);
         Ok(())
     })?;
-    write(database, &records, true)
+    write(database, &records, true, Length::default())
 }
 
-/// Commits records. If `replaces` is `true`, they start a new log. Returns the length of the log in bytes.
-pub(super) fn write(database: &Database, records: &Records, replaces: bool) -> Result<u64, LogError> {
+/// The bytes in the tables of a log.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Length {
+    records: u64,
+    /// `None` if the log has no such table.
+    calls: Option<u64>,
+}
+
+impl Length {
+    pub(super) fn total(self) -> u64 {
+        self.records + self.calls.unwrap_or(0)
+    }
+}
+
+/// Commits records to a log of this length, and returns the new length.
+///
+/// If `replaces` is `true`, they replace the handler's records. The bare mark replaces the records of calls.
+pub(super) fn write(
+    database: &Database,
+    records: &Records,
+    replaces: bool,
+    mut length: Length,
+) -> Result<Length, LogError> {
     let transaction = database.begin_write()?;
+    let had_calls = length.calls.is_some();
+    let (mut calls, own): (Vec<_>, Vec<_>) =
+        records.iter().partition(|record| record.starts_with(CALLS_MARK));
     if replaces {
         transaction.delete_table(BLOCKS)?;
-        transaction.open_table(FORMAT)?.insert((), VERSION)?;
+    }
+    if replaces || !own.is_empty() {
+        length.records = append(&transaction, BLOCKS, &own)?;
     }
 
-    let mut blocks = transaction.open_table(BLOCKS)?;
+    if let Some(first) = calls.iter().rposition(|record| *record == CALLS_MARK) {
+        transaction.delete_table(CALLS)?;
+        calls.drain(..first);
+    }
+    if !calls.is_empty() {
+        length.calls = Some(append(&transaction, CALLS, &calls)?);
+    }
+
+    if replaces || had_calls != length.calls.is_some() {
+        let version = if length.calls.is_some() { VERSION_WITH_CALLS } else { VERSION };
+        transaction.open_table(FORMAT)?.insert((), version)?;
+    }
+    transaction.commit()?;
+    Ok(length)
+}
+
+/// Appends records to a table, and returns its length in bytes.
+fn append(transaction: &WriteTransaction, table: Blocks, records: &[&[u8]]) -> Result<u64, LogError> {
+    let mut blocks = transaction.open_table(table)?;
     let (first, mut stream) = match blocks.last()? {
         Some((number, block)) => (number.value(), block.value().1.to_vec()),
         None => (0, Vec::new()),
     };
-    for record in records.iter() {
+    for record in records {
         encode(record, &mut stream);
     }
     for (number, block) in (first..).zip(stream.chunks(BLOCK_LEN)) {
         blocks.insert(number, (crc32fast::hash(block), block))?;
     }
-    drop(blocks);
-
-    transaction.commit()?;
     Ok(length(first, &stream))
+}
+
+fn table_len(transaction: &ReadTransaction, table: Blocks) -> Result<u64, LogError> {
+    let blocks = transaction.open_table(table)?;
+    Ok(blocks.last()?.map_or(0, |(number, sealed)| length(number.value(), sealed.value().1)))
 }
 
 /// Commits a transaction that allocates this many bytes and frees them again.
@@ -113,10 +171,15 @@ fn version(transaction: &ReadTransaction) -> Result<u64, LogError> {
     }
 }
 
-fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), LogError> {
+/// Reads the records of a table. `next` is the number of its first one. Returns the number after its last one.
+fn read_blocks(
+    transaction: &ReadTransaction,
+    table: Blocks,
+    mut next: u64,
+    take: TakeRecord<'_>,
+) -> Result<u64, LogError> {
     let mut decoder = Decoder::default();
-    let mut next = 1;
-    for (entry, expected) in transaction.open_table(BLOCKS)?.iter()?.zip(0..) {
+    for (entry, expected) in transaction.open_table(table)?.iter()?.zip(0..) {
         let (number, sealed) = entry?;
         let (checksum, block) = sealed.value();
         check(next, number.value() == expected, crc32fast::hash(block) == checksum)?;
@@ -127,7 +190,7 @@ fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<()
             next += 1;
         }
     }
-    check(next, decoder.is_complete(), true)
+    check(next, decoder.is_complete(), true).map(|()| next)
 }
 
 fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), LogError> {

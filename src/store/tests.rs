@@ -4,7 +4,7 @@ use fastrand::Rng;
 
 use super::database::Database;
 use super::error::LogError;
-use super::record::Records;
+use super::record::{CALLS_MARK, Records};
 use super::simulated_disk::{Fault, SimulatedDisk};
 use super::tables::RECORDS_1;
 
@@ -160,8 +160,13 @@ impl Processes {
     }
 
     fn commit(&mut self, database: &mut Database, records: &Records) {
-        let mut after = if records.replaces() { Contents::new() } else { self.allowed[0].clone() };
-        after.extend(records.iter().map(<[u8]>::to_vec));
+        let mut after = self.allowed[0].clone();
+        after.retain(|record| !records.replaces() || record.starts_with(CALLS_MARK));
+        for record in records.iter() {
+            after.retain(|earlier| record != CALLS_MARK || !earlier.starts_with(CALLS_MARK));
+            after.push(record.to_vec());
+        }
+        after.sort_by_key(|record| record.starts_with(CALLS_MARK));
 
         if self.check(database.commit(records)).is_some() {
             self.allowed.clear();
@@ -191,6 +196,11 @@ fn draw_steps(count: usize, rng: &mut Rng) -> Vec<Step> {
                 records.replace(&draw_record(rng));
             }
             (0..rng.usize(1..4)).for_each(|_| records.push(&draw_record(rng)));
+            for _ in 0..rng.usize(..3) {
+                records.push(
+                    &[CALLS_MARK, &if rng.u8(..4) == 0 { Vec::new() } else { draw_record(rng) }].concat(),
+                );
+            }
             Step::Commit(records)
         }
     };

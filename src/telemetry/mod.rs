@@ -3,6 +3,9 @@
 #[cfg(feature = "workbench")]
 pub(crate) mod capture;
 mod histogram;
+#[cfg(any(unix, feature = "workbench"))]
+pub(crate) mod ignored_options;
+pub(crate) mod line_limit;
 pub mod metrics;
 pub(crate) mod peer_calls;
 // For the expansion of `state!`.

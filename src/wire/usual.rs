@@ -199,6 +199,9 @@ impl<'t> Window<'t> {
             return None;
         } else if is_string() {
             pair[1].tag = Tag::String;
+            if begins_with(key_head, br#""$once":"#) {
+                body.call_name = value;
+            }
         } else if matches!(value_head[0], b'[' | b'{') {
             return Some(Field::Nested);
         } else if !is_natural(value_head, length) {

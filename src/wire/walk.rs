@@ -7,14 +7,14 @@
 
 use std::borrow::Cow;
 
-use super::envelope::{BODY, DEST, RESERVED, SRC, UncheckedEnvelope};
+use super::envelope::{BODY, CALL_NAME, DEST, RESERVED, SRC, UncheckedEnvelope};
 use super::usual::{Steps, Window};
 use crate::json::grammar::check;
 use crate::json::index::Tokens;
 use crate::json::members::Reserved;
 use crate::json::naturals::naturals_len;
 use crate::json::scan::block;
-use crate::json::tape::{Entry, Tag, Tape, Tree};
+use crate::json::tape::{Entry, Tag, Tape, Tree, narrow};
 use crate::json::text::MAX_DEPTH;
 use crate::json::token::{Head, is_white_space, scalar, string};
 use crate::json::unescape::{name_at, string_at};
@@ -200,11 +200,12 @@ impl<'w> Walk<'w, '_> {
         let field = self.field(starts)?;
         let rest = self.value(field, starts, MAX_DEPTH - 2, index + 1)?;
 
-        let reserved = if text.escapes {
-            Reserved::of(name_at(text, field.key).as_bytes())
-        } else {
-            Reserved::of(self.bytes.get(field.key.inside())?)
-        };
+        let decoded = text.escapes.then(|| name_at(text, field.key));
+        let name = decoded.as_deref().map_or(self.bytes.get(field.key.inside())?, str::as_bytes);
+        let reserved = Reserved::of(name);
+        if name == CALL_NAME.as_bytes() {
+            self.unchecked.envelope.body.call_name = narrow(field.value);
+        }
         let pair = self.tape.room(index, 2);
         pair[0] = reserved.map_or(field.key, |name| field.key.marked(name));
         if let (Some(name), value) = (reserved, pair[1]) {

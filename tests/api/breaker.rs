@@ -1,4 +1,4 @@
-//! A circuit breaker counts the results of calls, not those of their attempts.
+//! A circuit breaker counts the results of calls. `outages.rs` tests how it stops retries.
 
 use messenger::node::Config;
 use messenger::rpc::breaker::BreakerConfig;
@@ -51,9 +51,10 @@ fn after_cool_down() -> (TestCluster, Said) {
 
 #[test]
 fn a_response_within_the_policy_keeps_or_makes_it_closed() {
-    for mut cluster in [start(), after_cool_down().0] {
+    // A peer that has sent nothing for a cool-down gets one retry in each.
+    for (mut cluster, retries) in [(start(), 4), (after_cool_down().0, 1)] {
         let attempt = request(&mut cluster, "call").remove(0);
-        assert_eq!(cluster.sent_in_ms(450).len(), 4);
+        assert_eq!(cluster.sent_in_ms(450).len(), retries);
         cluster.reply(&attempt, json!({"type": "ask_ok"}));
         assert_eq!(cluster.bodies()[0]["type"], "done");
         assert!(is_closed(&mut cluster));
@@ -90,10 +91,28 @@ fn the_response_to_a_probe_that_a_quorum_has_cancelled_closes_it() {
 }
 
 #[test]
-fn the_response_to_a_failed_call_does_not_close_it() {
-    let (mut cluster, failed) = after_cool_down();
-    assert_eq!(request(&mut cluster, "call")[0].dest, "n2");
-    cluster.reply(&failed, json!({"type": "ask_ok"}));
+fn a_late_response_closes_it_unless_that_is_a_refusal() {
+    for (response, closes) in
+        [(json!({"type": "ask_ok"}), true), (json!({"type": "error", "code": 11}), false)]
+    {
+        let (mut cluster, failed) = after_cool_down();
+        assert_eq!(request(&mut cluster, "call")[0].dest, "n2");
+        cluster.reply(&failed, response);
+        assert_eq!(is_closed(&mut cluster), closes);
+    }
+}
+
+#[test]
+fn other_messages_of_a_peer_that_refuses_calls_leave_it_open() {
+    let mut cluster = start();
+    request(&mut cluster, "call");
+    cluster.pass_ms(150);
+    let retry = cluster.take().remove(0);
+    cluster.reply(&retry, json!({"type": "error", "code": 11}));
+    cluster.pass_ms(280);
+    let last = cluster.take().pop().unwrap();
+    cluster.reply(&last, json!({"type": "error", "code": 11}));
+    cluster.receive("n2", json!({"type": "heartbeat", "in_reply_to": 0}));
     assert!(!is_closed(&mut cluster));
 }
 

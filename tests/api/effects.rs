@@ -33,6 +33,13 @@ impl Handler for Steps {
             "refused forgotten call" => cx.call("n2", "refuse").forget()?,
             "task of the handler" => cx.spawn(write)?,
             "timer" => _ = cx.after(MOMENT / 2, |_, cx| cx.broadcast("write").send().unwrap()),
+            "pending timer" => _ = cx.after(Duration::from_millis(100), |_, _| {}),
+            "periodic timer" => _ = cx.every(MOMENT / 2, |_, _| {}),
+            "ended timer" => _ = cx.after(MOMENT / 2, |_, _| {}),
+            "cancelled timer" => {
+                let timer = cx.after(Duration::from_millis(100), |_, _| {});
+                cx.cancel(timer);
+            }
             "unsent call after a message" => {
                 cx.message("n2", "write").send()?;
                 cx.call("n9", "write").forget()?;
@@ -48,6 +55,10 @@ impl Handler for Steps {
                     node.with(move |_, cx| cx.answer_error(later, &error)).await;
                     Ok(())
                 });
+            }
+            "callback beside a timer" => {
+                cx.after(Duration::from_millis(100), |_, _| {});
+                return call_twice("read", request, cx);
             }
             "callback after a read" => return call_twice("read", request, cx),
             "callback after a write" => return call_twice("write", request, cx),
@@ -211,6 +222,9 @@ fn each_possible_effect_makes_a_later_error_indeterminate() {
         "queued task",
         "unsent call after a spawn",
         "timer",
+        "pending timer",
+        "periodic timer",
+        "callback beside a timer",
         "callback after a write",
     ];
     assert_codes(&steps.map(|step| (step, 0)));
@@ -220,6 +234,7 @@ fn each_possible_effect_makes_a_later_error_indeterminate() {
 fn reads_and_definite_failures_have_no_effect() {
     let steps = ["nothing", "read", "typed read", "timestamp", "refused try_cas", "refused forgotten call"];
     assert_codes(&steps.map(|step| (step, 20)));
+    assert_codes(&["ended timer", "cancelled timer"].map(|step| (step, 20)));
     assert_codes(&["ended task", "response of a task", "read of an own service"].map(|step| (step, 20)));
     assert_codes(&[
         ("refused quorum", 22),

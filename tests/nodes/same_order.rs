@@ -49,7 +49,8 @@ async fn take_steps(node: Handle<Stepping>) -> Result<(), RpcError> {
     for _ in 0..STEPS {
         node.sleep(Duration::from_secs(1)).await;
         let kind = node.with(Stepping::start_step).await;
-        let outcome = node.call("n1", kind).policy(Policy::repeat(3, Duration::from_millis(50))).await;
+        let attempts = if kind == "accept" { 1 } else { 3 };
+        let outcome = node.call("n1", kind).policy(Policy::repeat(attempts, Duration::from_millis(50))).await;
         let result = if outcome.is_ok() { "succeeded" } else { "failed" };
         node.with(move |_, cx| cx.message("n1", result).send()).await?;
     }
@@ -79,14 +80,17 @@ impl Handler for Stepping {
     }
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        // With `dedup`, the node commits an entry for each call with retries.
+        if matches!(request.kind(), "refuse" | "ignore" | "store") {
+            self.persist(cx);
+        }
         match request.kind() {
             "echo" => return cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send(),
             "refuse" => {
                 cx.message("n0", "refusing").send()?;
                 return Err(RpcError::temporarily_unavailable("not now"));
             }
-            "store" => self.persist(cx),
-            "accept" => {}
+            "store" | "accept" => {}
             _ => return Ok(()),
         }
         cx.message("n0", "handling").send()?;

@@ -101,10 +101,13 @@ impl<H> Context<'_, H> {
         let Some(spawn) = spawn else {
             let delay = Duration::from_micros(rng.u64(SIMULATED_US));
             let deliver = run();
+            // In a real process, the closure is no timer of the request.
+            let origin = std::mem::take(&mut self.core.writer.effects.current);
             self.start_once(delay, false, move |_, _| {
                 drop(in_progress);
                 deliver();
             });
+            self.core.writer.effects.current = origin;
             return Ok(());
         };
 

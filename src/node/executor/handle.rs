@@ -53,7 +53,7 @@ impl<H: 'static> Context<'_, H> {
     where
         F: Future<Output = Result<Answer, RpcError>> + 'static,
     {
-        self.continuations.tasks.shared.check_room_for_task()?;
+        self.check_room_for_task()?;
         if request.is_answered() {
             return Err(answered_twice());
         }
@@ -101,7 +101,7 @@ impl<H: 'static> Context<'_, H> {
     where
         F: Future<Output = Result<(), RpcError>> + 'static,
     {
-        self.continuations.tasks.shared.check_room_for_task()?;
+        self.check_room_for_task()?;
 
         let future = self.continuations.tasks.shared.new_task(self.new_handle(), task);
         self.start_background(self.core.writer.effects.current, future);

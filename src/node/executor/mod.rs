@@ -24,6 +24,7 @@
 //!
 //! [`task`] and [`cancellation`] end a task early, and [`timeout`] ends any future. [`blocking`] and [`workers`] run closures
 //! on other threads, and a [`oneshot`] returns a result. [`view`] has what a task reads without a command.
+//! [`stalled`] keeps the tasks that wait for an unresponsive peer from stopping the others.
 
 pub(super) mod awaited;
 pub(super) mod blocking;
@@ -32,6 +33,7 @@ pub(super) mod handle;
 pub(super) mod oneshot;
 pub(super) mod rounds;
 pub(super) mod shared;
+mod stalled;
 pub(super) mod task;
 pub(super) mod task_memory;
 pub(super) mod tasks;

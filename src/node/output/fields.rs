@@ -238,7 +238,7 @@ pub(in crate::node) fn write_members(
         let name = if object.may_have_escapes() { without_escapes(name) } else { name };
         let is_type = match name {
             b"\"type\"" if keeps_type => true,
-            b"\"type\"" | b"\"msg_id\"" | b"\"in_reply_to\"" => continue,
+            b"\"type\"" | b"\"msg_id\"" | b"\"in_reply_to\"" | b"\"$once\"" => continue,
             _ => false,
         };
 

@@ -7,7 +7,6 @@
 pub(super) mod answer;
 pub(super) mod deferred;
 pub(super) mod fields;
-mod late;
 pub(super) mod message;
 pub(super) mod one_way;
 pub(super) mod responses;

@@ -145,6 +145,12 @@ impl<S> QuorumCall<S> {
         self.tally.rules.policy = policy;
         self
     }
+
+    /// Makes the handler of each receiver run at most once: see [`Call::exactly_once`](crate::node::Call::exactly_once).
+    pub const fn exactly_once(mut self) -> Self {
+        self.tally.rules.is_once = true;
+        self
+    }
 }
 
 impl<H: 'static> QuorumCall<Context<'_, H>> {

@@ -9,12 +9,14 @@ pub(in crate::node) struct Quorums<C> {
     pub(in crate::node) open: Slots<Option<OpenQuorum<C>>>,
     /// Number of quorum calls that the node has started.
     started: u64,
+    /// The waiter of the quorum call that has started last.
+    pub(in crate::node) newest_waiter: Option<WaiterKey>,
 }
 
 pub(in crate::node) struct OpenQuorum<C> {
     pub(in crate::node) key: QuorumKey,
     pub(in crate::node) tally: Box<Tally>,
-    pub(super) caller: Caller<C>,
+    pub(in crate::node) caller: Caller<C>,
 }
 
 /// The code that gets the result of a quorum call.
@@ -24,19 +26,19 @@ pub(in crate::node) enum Caller<C> {
     Waiter(WaiterKey),
 }
 
-impl<C> OpenQuorum<C> {
+impl<C> Caller<C> {
     /// The waiter of a quorum call that is awaited.
     pub(in crate::node) const fn waiter(&self) -> Option<WaiterKey> {
-        match self.caller {
-            Caller::Waiter(waiter) => Some(waiter),
-            Caller::Callback(_) => None,
+        match *self {
+            Self::Waiter(waiter) => Some(waiter),
+            Self::Callback(_) => None,
         }
     }
 }
 
 impl<C> Quorums<C> {
     pub(in crate::node) const fn new() -> Self {
-        Self { open: Slots::new(), started: 0 }
+        Self { open: Slots::new(), started: 0, newest_waiter: None }
     }
 
     /// Returns the key of a new quorum call. The caller fills its slot.
@@ -46,7 +48,7 @@ impl<C> Quorums<C> {
         key
     }
 
-    pub(super) fn is_open(&mut self, key: QuorumKey) -> bool {
+    pub(in crate::node) fn is_open(&mut self, key: QuorumKey) -> bool {
         matches!(self.open.get_mut(key.index), Some(Some(quorum)) if quorum.key == key)
     }
 }

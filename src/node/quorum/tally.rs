@@ -44,6 +44,7 @@ pub(in crate::node) struct Rules {
     pub(super) needed: Option<usize>,
     pub(super) accepts: Option<Accepts>,
     pub(in crate::node) policy: Policy,
+    pub(super) is_once: bool,
 }
 
 type Accepts = Box<dyn FnMut(&Reply<'_>) -> bool>;

@@ -38,6 +38,7 @@ impl<H: 'static> Context<'_, H> {
         caller: Caller<QuorumCallback<H>>,
     ) -> QuorumKey {
         let key = self.continuations.quorums.next_key();
+        self.continuations.quorums.newest_waiter = caller.waiter();
         self.fill_defaults(&mut tally);
         if tally.receivers.len() >= tally.needed {
             self.send_votes(key, &mut tally, matches!(caller, Caller::Callback(_)));
@@ -71,7 +72,7 @@ impl<H> Context<'_, H> {
         let Tally { body, rules, receivers, calls, pending, needed, votes, .. } = tally;
         for name in receivers {
             let recipient = Recipient::Vote(VoteKey::new(key, calls.len()));
-            match self.send_body(name.bytes(), body, &rules.policy, recipient, is_foreground) {
+            match self.send_body(name.bytes(), body, &rules.policy, recipient, is_foreground, rules.is_once) {
                 Ok(CallId(id)) => {
                     let peer = self.core.writer.peer.expect("the call has a receiver");
                     calls.push(Some((Rc::clone(&self.core.peers[peer.index()].id), id)));

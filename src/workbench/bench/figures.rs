@@ -22,6 +22,8 @@ pub(crate) struct ProgramFigures {
     pub capacity_per_second: Option<f64>,
     pub peak_memory_bytes: Option<u64>,
     pub stderr_lines_per_request: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ignored_options: Option<String>,
     pub loads: Vec<LoadFigures>,
     pub flamegraph: Option<Flamegraph>,
 }
@@ -126,6 +128,7 @@ impl ProgramFigures {
             capacity_per_second: cpu_us.filter(|&us| us > 0.0).min_by(f64::total_cmp).map(|us| 1e6 / us),
             peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),
             stderr_lines_per_request: stderr_lines as f64 / responses as f64,
+            ignored_options: measurements.iter().find_map(|measurement| measurement.ignored_options.clone()),
             loads,
             flamegraph: None,
         }

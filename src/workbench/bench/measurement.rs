@@ -30,6 +30,8 @@ pub(super) struct Measurement {
     pub is_throttled: bool,
     /// Lines that the node wrote to stderr.
     pub stderr_lines: u64,
+    /// A node's line about options that it does not read.
+    pub ignored_options: Option<String>,
     /// If a flood is sent in bursts: the responses per second that the driver can handle without them.
     pub rate_without_bursts: Option<f64>,
     pub peak_bytes: Option<u64>,
@@ -69,6 +71,7 @@ impl Measurement {
             blocked: 0,
             is_throttled: false,
             stderr_lines: 0,
+            ignored_options: None,
             rate_without_bursts: None,
             peak_bytes: None,
             quiet_after: Duration::ZERO,

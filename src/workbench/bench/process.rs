@@ -14,6 +14,7 @@ use super::error::{Error, NodeError};
 use super::usage::Usage;
 use crate::assertions::WORKBENCH;
 use crate::store::IN_MEMORY;
+use crate::telemetry::ignored_options::parse_ignored;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
 use crate::wire::reader::{Read, Reader};
@@ -42,6 +43,8 @@ pub(super) struct Process<'a> {
     stderr: Option<ChildStderr>,
     stderr_buffer: Vec<u8>,
     stderr_lines: u64,
+    /// The node's line about options that it does not read.
+    pub(super) ignored_options: Option<String>,
     log: &'a mut StderrLog,
     lines: LineBuffer,
     /// Bytes on stdout after the last newline.
@@ -76,6 +79,7 @@ impl<'a> Process<'a> {
             stderr: Some(stderr),
             stderr_buffer: vec![0; READ_SIZE],
             stderr_lines: 0,
+            ignored_options: None,
             log,
             lines: LineBuffer::new(LINE_MAX),
             partial_line_bytes: 0,
@@ -179,7 +183,12 @@ impl<'a> Process<'a> {
         let Some(stderr) = &mut self.stderr else { return Ok(()) };
         match stderr.read(&mut self.stderr_buffer) {
             Ok(0) => self.stderr = None,
-            Ok(count) => self.log.append(&self.stderr_buffer[..count], |_| self.stderr_lines += 1)?,
+            Ok(count) => self.log.append(&self.stderr_buffer[..count], |line| {
+                self.stderr_lines += 1;
+                if let Some(text) = parse_ignored(&line.text) {
+                    self.ignored_options = Some(text.to_owned());
+                }
+            })?,
             Err(error) if is_transient(&error) => {}
             Err(error) => return Err(error),
         }

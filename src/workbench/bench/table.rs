@@ -127,6 +127,7 @@ pub(super) fn time(micros: f64) -> String {
 /// Returns the lines below the table of a program.
 pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
     let mut notes = vec![memory(program), responses(program), stderr_lines(program)];
+    notes.extend(program.ignored_options.clone());
     notes.extend(longest_wait(program));
     for (applies, text) in LOAD_NOTES {
         let loads = list(program.loads.iter().filter(|figures| applies(figures)).map(|figures| figures.load));

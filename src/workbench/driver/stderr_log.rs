@@ -82,7 +82,7 @@ impl StderrLog {
 
 /// A line without its newline and its colours, at most [`LINE_MAX`] bytes long.
 pub(crate) struct Line {
-    pub(super) text: String,
+    pub(crate) text: String,
     pub(super) is_cut: bool,
 }
 

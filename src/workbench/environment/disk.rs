@@ -1,14 +1,13 @@
 //! The disk of a simulated node. It survives a crash of the node, but can lose data that was not synced.
 //!
 //! The disk is one file of records, each with its length and its checksum. A record is durable when its write and sync have
-//! finished. A crash before that time cuts the unsynced part at a random byte. A reader stops at the first incomplete
-//! record.
+//! finished. A crash before that time keeps all records of the write or none, as the real log does.
 
 use std::ops::RangeInclusive;
 
 use fastrand::Rng;
 
-use crate::store::Records;
+use crate::store::{CALLS_MARK, Records};
 use crate::time::{Duration, Instant};
 
 /// Minimum and maximum time of a write with its sync, in microseconds: on a fast disk and on a busy disk.
@@ -40,7 +39,16 @@ impl Disk {
     /// Starts a write. No other write may be in progress.
     pub(crate) fn write(&mut self, now: Instant, records: &Records) {
         debug_assert!(self.due.is_none(), "one write at a time");
-        let file = if records.replaces() { self.replacement.insert(Vec::new()) } else { &mut self.bytes };
+        let file = if records.replaces() {
+            self.replacement.insert(Vec::new())
+        } else if records.iter().any(|record| record == CALLS_MARK) {
+            let file = self.replacement.insert(Vec::new());
+            let own = self::records(&self.bytes).filter(|record| !record.starts_with(CALLS_MARK));
+            own.for_each(|record| write_record(record, file));
+            file
+        } else {
+            &mut self.bytes
+        };
         for record in records.iter() {
             write_record(record, file);
         }
@@ -82,15 +90,14 @@ impl Disk {
                 false
             }
             Some(_) => true,
+            // The crash comes after a random number of bytes.
+            None if self.rng.usize(self.synced..=written) == written => false,
             None => {
-                self.bytes.truncate(self.rng.usize(self.synced..=written));
-                self.bytes.len() < written
+                self.bytes.truncate(self.synced);
+                true
             }
         };
-
-        let complete_bytes = records(&self.bytes).map(|record| HEADER_BYTES + record.len()).sum();
-        self.bytes.truncate(complete_bytes);
-        self.synced = complete_bytes;
+        self.synced = self.bytes.len();
         is_lost
     }
 
@@ -116,9 +123,6 @@ impl Disk {
         records(&self.bytes)
     }
 }
-
-/// Bytes of the length and the checksum before each record.
-const HEADER_BYTES: usize = 8;
 
 fn write_record(record: &[u8], file: &mut Vec<u8>) {
     let length = u32::try_from(record.len()).expect("a record is shorter than 4 GiB");
@@ -163,7 +167,7 @@ mod tests {
         String::from_utf8(disk.records().collect::<Vec<_>>().concat()).unwrap()
     }
 
-    /// All synced records remain. A crash can lose any number of unsynced records, the newest first.
+    /// All synced records remain. A crash keeps all unsynced records or none.
     #[test]
     fn a_crash_loses_what_was_not_synced_and_nothing_else() {
         let mut left = [0; 4];
@@ -175,7 +179,7 @@ mod tests {
             left[found.len() - 2] += 1;
             assert_eq!(write(&mut disk, "f", false, false), found + "f", "it works after the crash");
         }
-        assert!(left.iter().all(|&count| count > 0), "{left:?}");
+        assert!(left.map(|count| count > 0) == [true, false, false, true], "{left:?}");
     }
 
     #[test]

@@ -448,9 +448,12 @@ impl TestCluster {
         node.downcast_mut().unwrap_or_else(|| panic!("{}", wrong_handler_type::<H>(name)))
     }
 
-    /// The durable records of a node, the oldest first. A kill cannot lose them.
+    /// The durable records of a node's handler, the oldest first. A kill cannot lose them.
     pub fn records(&self, name: &str) -> impl Iterator<Item = &[u8]> {
-        self.hosts.disk(self.member(name)).durable(self.now)
+        self.hosts
+            .disk(self.member(name))
+            .durable(self.now)
+            .filter(|record| !record.starts_with(crate::store::CALLS_MARK))
     }
 
     /// The messages between running nodes, and between nodes and running services.

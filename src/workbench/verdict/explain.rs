@@ -227,7 +227,7 @@ impl Writer<'_> {
         if failure.is_none() {
             self.lines.add(Kind::Note, hops.iter().map(|hop| format!("endless messages: {hop}")));
         }
-        self.lines.add(Kind::Note, &logged.dropped);
+        self.lines.add(Kind::Note, &logged.ignored);
     }
 
     fn logged(&mut self) {

@@ -3,7 +3,7 @@
 use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::hung::Hung;
-use super::logged::{Deadlines, Logged};
+use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
 use super::{Results, bypass, effects, faults, requirement, silence};
@@ -68,7 +68,9 @@ impl Results {
 
     /// Adds what explains the verdict: the errors on stderr, the causes, and the notes of a test that is not invalid.
     pub(super) fn add_evidence(&mut self, world: &World) {
-        if self.verdict != Verdict::Valid {
+        if self.verdict == Verdict::Valid {
+            self.logged.ignored = ignored_options(world).into_iter().collect();
+        } else {
             self.find_endless_operation(world);
             self.logged = Logged::of(world, self.deadlines(world), &self.names);
         }

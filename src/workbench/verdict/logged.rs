@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::errors::{is_routine, shortened};
 use crate::node::parse_dropped;
 use crate::store::{parse_logged_error, refers_to_log};
+use crate::telemetry::ignored_options::parse_ignored;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
@@ -45,8 +46,8 @@ pub(crate) struct Logged {
     pub(crate) cause: Option<LoggedCause>,
     /// A sentence for each of the most frequent other errors.
     pub(crate) others: Vec<String>,
-    /// A sentence for each type of response to a one-way message. A node of this crate drops them, which can be harmless.
-    pub(crate) dropped: Vec<String>,
+    /// What nodes of this crate have ignored, which can be harmless: options, and responses to one-way messages.
+    pub(crate) ignored: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -69,14 +70,14 @@ impl Logged {
     /// Without `deadlines`, no error can be the cause of the verdict.
     pub(super) fn of(world: &World, deadlines: Option<Deadlines>, names: &Names) -> Self {
         let lines = stderr_by_node(world);
-        let dropped = dropped_responses(world);
+        let ignored = ignored_options(world).into_iter().chain(dropped_responses(world)).collect();
         if let Some(failure) = world.failure() {
             // The summary has the last lines of the node in place of other errors.
             let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
             return Self {
                 cause: group.map(|group| group.into_cause(true, names)),
                 others: Vec::new(),
-                dropped,
+                ignored,
             };
         }
 
@@ -103,8 +104,13 @@ impl Logged {
 
         groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
         groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
-        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect(), dropped }
+        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect(), ignored }
     }
+}
+
+/// Returns the first line about options that a node of this crate has ignored.
+pub(super) fn ignored_options(world: &World) -> Option<String> {
+    world.journal().events.stderr_lines().find_map(|(.., line)| parse_ignored(line)).map(str::to_owned)
 }
 
 /// Returns the first line that `node/output/one_way.rs` has logged for each type, without its remark about the log.

@@ -127,7 +127,7 @@ fn a_node_in_rust_is_valid() {
     assert_eq!(dependency["package"].as_str(), Some("maelstrom-messenger"));
     assert_eq!(dependency["path"].as_str(), repository().to_str());
     assert_eq!(dependency["default-features"].as_bool(), Some(false));
-    assert_eq!(dependency["features"].as_array().unwrap(), &["serde".into()]);
+    assert_eq!(dependency["features"].as_array().unwrap(), &["args".into(), "serde".into()]);
     assert_eq!(manifest["profile"]["release"]["lto"].as_str(), Some("fat"));
 }
 

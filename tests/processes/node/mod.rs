@@ -6,6 +6,7 @@ mod data;
 mod fairness;
 mod halts;
 mod handlers;
+mod once;
 pub mod reactor;
 mod restarts;
 mod shared_stderr;

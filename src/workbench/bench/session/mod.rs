@@ -129,6 +129,8 @@ impl<'a> Session<'a> {
             measurement.peak_bytes = measurement.peak_bytes.max(Some(peak_bytes));
         }
         measurement.stderr_lines += self.stderr_lines()? - lines_before;
+        measurement.ignored_options =
+            self.processes.iter().find_map(|process| process.ignored_options.clone());
         Ok(())
     }
 

@@ -1,5 +1,5 @@
-//! Runs the node of `lib.rs` on stdin and stdout.
+//! Runs the node of `lib.rs` on stdin and stdout. `--help` lists its options.
 
 fn main() -> std::io::Result<()> {
-    messenger::run(node::Node::default())
+    messenger::args::run(node::Node::default())
 }
