@@ -71,7 +71,11 @@ fn stdout_in(folder: &Path, args: &[&str], status: i32) -> String {
 /// Checks that the plan of a repetition has each field of the plan that it has repeated, in any format.
 #[track_caller]
 fn assert_same_plan(old: &Path, new: &Path) {
-    let (fields, new) = (read_json(old), read_json(new));
+    let (mut fields, new) = (read_json(old), read_json(new));
+    // This origin only marks the file of a saved failure, and a report is no such file.
+    if fields["origin"] == serde_json::json!({"extent": "whole", "saved": true}) {
+        fields["origin"].take();
+    }
     for (name, value) in fields.as_object().unwrap().iter().filter(|(name, _)| *name != "version") {
         assert_eq!(&new[name], value, "{name} of {}", old.display());
     }
