@@ -3,6 +3,7 @@
 //! These instructions cannot be traced, so such a program does not repeat with its seed. Only the program's own file is
 //! examined: the libraries of most runtimes contain the instructions, but do not use them by default.
 
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic};
 use memchr::memmem;
 use nix::unistd::Pid;
 use object::{Architecture, Object as _};
@@ -54,21 +55,25 @@ fn use_in(file: &ProgramFile<'_>) -> Option<Use> {
 
 /// Whether machine code has RDRAND or RDSEED, followed by a test of the carry flag, which reports their success.
 ///
-/// The code is not decoded, so the same bytes can be a part of another instruction.
+/// Their bytes also occur in the operands of other instructions, so the code around each occurrence is decoded.
 fn has_instruction(code: &[u8]) -> bool {
     const OPCODE: &[u8] = &[0x0F, 0xC7];
-    const CARRY_DISTANCE_MAX: usize = 16;
+    /// A decoder that starts within an instruction finds the real boundaries after a few instructions.
+    const LEAD_BYTES: usize = 128;
+    const CARRY_DISTANCE_MAX: usize = 6;
 
-    memmem::find_iter(code, OPCODE).any(|at| match &code[at + OPCODE.len()..] {
-        // The high bytes of a distance. This also excludes RDSEED with one register.
-        [0xFF, ..] | [_, 0x00 | 0xFE | 0xFF, ..] => false,
-        // `jc` and `jnc` with a short distance.
-        [0xF0..=0xFE, 0x72 | 0x73, ..] => true,
-        // `cmovc`, `jc` and `setc`, and their opposites.
-        [0xF0..=0xFE, rest @ ..] => (rest.windows(2).take(CARRY_DISTANCE_MAX))
-            .any(|opcode| matches!(opcode, [0x0F, 0x42 | 0x43 | 0x82 | 0x83 | 0x92 | 0x93])),
-        _ => false,
+    memmem::find_iter(code, OPCODE).any(|at| {
+        let start = at.saturating_sub(LEAD_BYTES);
+        let decoder = Decoder::with_ip(64, &code[start..], start as u64, DecoderOptions::NONE);
+        let mut rest = decoder.into_iter().skip_while(|instruction| instruction.next_ip() <= at as u64);
+        rest.next().is_some_and(|found| matches!(found.mnemonic(), Mnemonic::Rdrand | Mnemonic::Rdseed))
+            && rest.take(CARRY_DISTANCE_MAX).any(|instruction| tests_carry(&instruction))
     })
+}
+
+fn tests_carry(instruction: &Instruction) -> bool {
+    use Mnemonic::{Cmovae, Cmovb, Jae, Jb, Setae, Setb};
+    matches!(instruction.mnemonic(), Jb | Jae | Cmovb | Cmovae | Setb | Setae)
 }
 
 #[cfg(test)]
@@ -81,8 +86,12 @@ mod tests {
         assert!(has_instruction(&[0x48, 0x0F, 0xC7, 0xF0, 0x73, 0xFA]));
         // rdseed eax; mov [rdx], eax; setc al
         assert!(has_instruction(&[0x0F, 0xC7, 0xF8, 0x89, 0x02, 0x0F, 0x92, 0xC0]));
+        // rdseed edi; jc
+        assert!(has_instruction(&[0x0F, 0xC7, 0xFF, 0x72, 0x00]));
         // call; jc
         assert!(!has_instruction(&[0xE8, 0x0F, 0xC7, 0xF8, 0xFF, 0x0F, 0x82, 0, 0, 0, 0]));
+        // lea rax, [rip - 20 MB]; jc
+        assert!(!has_instruction(&[0x48, 0x8D, 0x05, 0xC2, 0x0F, 0xC7, 0xFE, 0x72, 0x00]));
         // cmpxchg16b [rdi]; jc
         assert!(!has_instruction(&[0x48, 0x0F, 0xC7, 0x0F, 0x72, 0x00]));
         assert!(!has_instruction(&[0x0F, 0xC7]));
