@@ -178,12 +178,11 @@ impl<'a> Finder<'a> {
                     match operation.completion {
                         Completion::Ok => lags.record_poll(operation, &process),
                         // The client's offsets can have advanced: Jepsen's client reports a failed poll if the commit fails.
-                        Completion::Fail => {
+                        Completion::Fail | Completion::Info => {
                             for last in process.last_polled.values_mut() {
                                 last.may_skip = true;
                             }
                         }
-                        Completion::Info => {}
                     }
                 }
                 Action::Assign { keys, start, committed } if operation.completion != Completion::Fail => {
@@ -210,11 +209,15 @@ impl<'a> Finder<'a> {
         let Some(index) = index else { return };
 
         let witness = Witness::new(send, self.logs.offset_at(index), message);
-        if let Some(previous) = process.last_sent.insert(key, Sent { index, witness })
+        if let Some(previous) = process.last_sent.get(&key)
             && index <= previous.index
         {
             let distance = u64::from(previous.index - index);
             self.add(Kind::NonmonotonicSend, key, distance, witness, previous.witness);
+        }
+        // An indeterminate send can take effect after the later ones of its process.
+        if self.history.operation(send).completion == Completion::Ok {
+            process.last_sent.insert(key, Sent { index, witness });
         }
     }
 

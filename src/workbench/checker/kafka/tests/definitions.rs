@@ -120,7 +120,7 @@ impl<'a> Naive<'a> {
                             last_polled.insert(*key, (last, true));
                         }
                     }
-                    if operation.completion == Completion::Fail {
+                    if operation.completion != Completion::Ok {
                         for (_, is_exact) in last_polled.values_mut() {
                             *is_exact = false;
                         }

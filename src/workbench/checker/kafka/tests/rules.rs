@@ -139,6 +139,13 @@ fn an_indeterminate_send_has_the_offset_at_which_it_was_polled() {
 }
 
 #[test]
+fn an_indeterminate_send_can_follow_the_next_one_of_its_process() {
+    let mut script = script();
+    script.attempt(0, "x", 1, Completion::Info).send(0, "x", 2, 0);
+    assert_eq!(script.poll(0, "x", &[(0, 2), (1, 1)]).found(), NONE);
+}
+
+#[test]
 fn a_failed_send_has_no_order() {
     let mut script = script();
     script.send(1, "x", 2, 4).send(0, "x", 1, 5).attempt(0, "x", 2, Completion::Fail);
