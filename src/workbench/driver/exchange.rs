@@ -8,18 +8,24 @@
 //!
 //! A node can also start a timer for each message, as in a ring with a token. Then all processes [mostly sleep](mostly_sleep).
 //!
+//! A queue that drains looks the same, but [its messages are new](Requests::are_new), and its clients have caused them.
+//!
 //! No call awaits a response to a response, so such a message counts as a request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::hash::BuildHasher as _;
 use std::{io, mem};
 
+use foldhash::fast::FixedState;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::load::{self, Load};
 use crate::json::text::excerpt;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, BodyHeader};
 use crate::workbench::text::format::thousands;
+use crate::workbench::verdict::calls::body::without_ids;
 use crate::workbench::verdict::endless::DEADLINE_MIN;
 
 /// Each part of the experiment has up to this number of periods. Few retries have a shorter period.
@@ -53,18 +59,23 @@ pub(super) struct Requests {
     links: Links,
     /// For each sender, receiver and `msg_id`, whether only responses have had it. Go reads a missing `msg_id` as 0.
     is_of_response: BTreeMap<(usize, usize, i64), bool>,
+    /// The number of all requests, and the hashes of their links and contents.
+    count: usize,
+    contents: HashSet<u64>,
 }
 
 #[derive(Deserialize)]
 struct Message<'a> {
     dest: &'a str,
-    body: BodyHeader,
+    #[serde(borrow)]
+    body: &'a RawValue,
 }
 
 impl Requests {
     /// Counts a line that a node wrote. Returns whether it is a response to a request of a node.
     pub(super) fn add(&mut self, node: usize, line: &[u8]) -> bool {
-        let Ok(Message { dest, body }) = serde_json::from_slice(line) else { return false };
+        let Ok(Message { dest, body: text }) = serde_json::from_slice(line) else { return false };
+        let Ok(body) = serde_json::from_str::<BodyHeader>(text.get()) else { return false };
         let Some(Address::Node(dest)) = Address::parse(dest) else { return false };
         *self.is_of_response.entry((node, dest, body.msg_id.unwrap_or(0))).or_insert(true) &=
             body.in_reply_to.is_some();
@@ -73,12 +84,22 @@ impl Requests {
         }
         let (count, kind) = self.links.entry((node, dest)).or_default();
         (*count, *kind) = (*count + 1, body.kind);
+        self.count += 1;
+        self.contents.insert(FixedState::default().hash_one((node, dest, without_ids(text.get()))));
         false
+    }
+
+    /// Whether many requests differ from all earlier ones. The acknowledgements of a queue can all be equal.
+    fn are_new(&self) -> bool {
+        3 * self.contents.len() >= self.count
     }
 }
 
 /// Runs the experiment. Returns a node that sends without end, and the evidence.
+///
+/// `may_have_backlog` is whether the operations can have caused all messages so far.
 pub(super) fn find_endless(
+    may_have_backlog: bool,
     mut run_nodes: impl FnMut(Input, &mut Requests) -> io::Result<()>,
 ) -> io::Result<Option<(usize, String)>> {
     let mut requests = Requests::default();
@@ -119,6 +140,9 @@ pub(super) fn find_endless(
         !links.contains_key(&link) && to_sender.sum::<usize>() * CAUSED_MAX * PERIODS < count
     };
     if !is_mostly(&lacks_timer, Input::Withheld)? || is_mostly(&is_idle, Input::OnlyRequests)? {
+        return Ok(None);
+    }
+    if may_have_backlog && requests.are_new() {
         return Ok(None);
     }
 
@@ -168,7 +192,7 @@ mod tests {
     /// The function returns the lines of a period with their senders.
     fn is_endless_with_lines(lines: impl Fn(Input, usize) -> Vec<(usize, &'static str)>) -> bool {
         let mut period = 0;
-        let found = find_endless(|input, requests| {
+        let found = find_endless(true, |input, requests| {
             period += 1;
             for (node, line) in lines(input, period) {
                 requests.add(node, line.as_bytes());
@@ -211,6 +235,25 @@ mod tests {
         assert!(!is_endless(|_| BUSY_REQUESTS / 2, |_| 0), "a call after each sleep");
         assert!(!is_endless(|period| if period % 5 == 2 { 5_000 } else { 0 }, |_| 0), "bursts");
         assert!(!is_endless(|period| if period < PERIODS { 500 } else { 0 }, |_| 0), "an exchange that ends");
+    }
+
+    #[test]
+    fn new_messages_are_a_queue_unless_they_are_too_many_for_the_operations() {
+        let is_endless = |may_have_backlog| {
+            let mut entries = 0..;
+            let found = find_endless(may_have_backlog, |input, requests| {
+                for entry in entries.by_ref().take(if input == Input::Withheld { 0 } else { 100 }) {
+                    requests.add(
+                        0,
+                        format!(r#"{{"dest":"n1","body":{{"type":"copy","entry":{entry}}}}}"#).as_bytes(),
+                    );
+                    requests.add(1, br#"{"dest":"n0","body":{"type":"ack"}}"#);
+                }
+                Ok(())
+            });
+            found.unwrap().is_some()
+        };
+        assert_eq!([is_endless(true), is_endless(false)], [false, true]);
     }
 
     #[test]

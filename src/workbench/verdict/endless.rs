@@ -26,6 +26,14 @@ pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
 #[cfg(unix)]
 pub(crate) const DEADLINE_MIN: Duration = Duration::from_millis(100);
 
+/// Returns how many messages a queue between two correct nodes can need for the operations of a test.
+///
+/// Each part of an operation can be an entry, which the receiver acknowledges.
+#[cfg(unix)]
+pub(crate) fn backlog_max(world: &World) -> usize {
+    world.history().len().saturating_mul(2 * world.settings().max_txn_length)
+}
+
 impl Results {
     /// Adds the hops of a flood, and a flood that has not ended the test.
     ///
