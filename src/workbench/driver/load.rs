@@ -29,8 +29,11 @@ impl Load {
     }
 
     /// Whether a node of this age has waited for a processor for a third of its time, and for at least a second.
+    ///
+    /// A node that ran for half of its time had enough. Its threads have then waited for each other.
     pub(super) fn is_starved(self, age: Duration) -> bool {
         Duration::from_nanos(self.waited) >= (age / 3).max(Duration::from_secs(1))
+            && Duration::from_nanos(self.ran) < age / 2
     }
 
     /// The time in which it did not sleep.
