@@ -7,7 +7,7 @@ use crate::cli::print::summary::{REPEAT, REPORT};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Time;
 use crate::workbench::explore::search::{
-    FailureGroup, Findings, LONG_RECOVERY, References, SlowSeeds, Sometimes, UnknownGroup, UnknownSeeds,
+    FailureGroup, Findings, LONG_RECOVERY, References, Sometimes, UnknownGroup, UnknownSeeds,
 };
 use crate::workbench::grade::Task;
 use crate::workbench::program::{describe_steps, describe_unsent};
@@ -137,15 +137,14 @@ fn below_entry(references: &References) -> impl Iterator<Item = String> {
 }
 
 /// Returns the line about seeds that passed only with a long recovery, if there are any.
-pub(super) fn slow(slow: &SlowSeeds) -> Option<String> {
-    let (seed, recovery) = slow.example?;
-    Some(format!(
-        "  slow to recover: {} (such as seed {seed}) lacked values {} after the faults, which `test` fails, but \
-         passed with {}",
-        counted(slow.count, "seed"),
-        Time(recovery),
-        Time(LONG_RECOVERY),
-    ))
+pub(super) fn slow(seeds: usize) -> Option<String> {
+    (seeds > 0).then(|| {
+        format!(
+            "  slow to recover: {} passed only with a recovery of {}",
+            counted(seeds, "seed"),
+            Time(LONG_RECOVERY)
+        )
+    })
 }
 
 /// Returns the line that states the verdict of a search in which no seed failed.

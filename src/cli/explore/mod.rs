@@ -212,7 +212,7 @@ fn search_and_print(
     text.extend(lines::crossing(findings));
     if found.is_empty() || args.keep_going {
         text.extend(lines::unknown(&findings.unknown));
-        text.extend(lines::slow(&findings.slow));
+        text.extend(lines::slow(findings.slow_seeds));
     }
     if !found.is_empty() || !still_failing.is_empty() {
         print_lines(args, &text)?;

@@ -17,6 +17,9 @@ use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::text::flag::{NODE, NODE_COUNT, NODE_NAME, NODES, NODES_FILE, PLANTED};
 
+/// The value of `--node` for the node that runs without any option.
+const DEFAULT_NODE: &str = "default";
+
 const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 
 #[derive(Args, PartialEq)]
@@ -33,7 +36,7 @@ pub(in crate::cli) struct NodesArgs {
     /// File with the names of the nodes, one per line; at most 1 MiB
     #[arg(long, value_name = "FILE")]
     nodes_file: Option<PathBuf>,
-    /// Test another of messenger's own nodes: raft for lin-kv, g-counter-over-seq-kv for g-counter
+    /// Test one of messenger's own nodes: default, raft for lin-kv, g-counter-over-seq-kv for g-counter
     #[arg(long, value_name = "NAME", value_parser = node)]
     node: Vec<String>,
 
@@ -45,16 +48,20 @@ pub(in crate::cli) struct NodesArgs {
 
 /// Parses `--node`: one of messenger's own nodes, or, as in Maelstrom, the name of a node in the test.
 fn node(name: &str) -> Result<String, String> {
-    if node_number(name).is_some() || own_node(name).is_some() {
+    if node_number(name).is_some() || is_own_name(name) {
         return Ok(name.to_owned());
     }
     let names = OTHERS.map(|node| node.name).join(", ");
-    Err(format!("expected {names}, or a name such as n1 (-n takes any name)"))
+    Err(format!("expected {DEFAULT_NODE}, {names}, or a name such as n1 (-n takes any name)"))
 }
 
 /// Returns 3 for `n3`.
 fn node_number(name: &str) -> Option<usize> {
     name.strip_prefix('n')?.parse().ok()
+}
+
+fn is_own_name(name: &str) -> bool {
+    name == DEFAULT_NODE || own_node(name).is_some()
 }
 
 fn own_node(name: &str) -> Option<OtherNode> {
@@ -69,7 +76,7 @@ pub(super) fn names_nodes(flag: &GivenFlag) -> bool {
 /// Whether a flag selects one of messenger's own nodes.
 pub(super) fn is_own_node(flag: &GivenFlag) -> bool {
     let name = flag.value.as_ref().and_then(|name| name.to_str());
-    flag.is(PLANTED) || (flag.is(NODE) && name.and_then(own_node).is_some())
+    flag.is(PLANTED) || (flag.is(NODE) && name.is_some_and(is_own_name))
 }
 
 impl NodesArgs {
@@ -78,11 +85,11 @@ impl NodesArgs {
 
     /// Returns the node of messenger that `--node` or `--planted` selects. Only one option may select the nodes.
     pub(in crate::cli) fn choice(&self, has_bin: bool, is_planted: bool) -> io::Result<Choice> {
-        match self.node.iter().rev().find_map(|name| own_node(name)) {
+        match self.node.iter().rev().find(|name| is_own_name(name)) {
             Some(_) if has_bin || is_planted => Err(invalid(
                 "--node selects one of this program's nodes, so it cannot be used with --bin or --planted",
             )),
-            Some(node) => Ok(Choice::Named(node)),
+            Some(name) => Ok(own_node(name).map_or(Choice::Default, Choice::Named)),
             None if is_planted => Ok(Choice::Planted),
             None => Ok(Choice::Default),
         }
@@ -91,7 +98,7 @@ impl NodesArgs {
     /// Whether an option gives the number of nodes or their names.
     pub(in crate::cli) fn is_given(&self) -> bool {
         let has_names = !self.nodes.is_empty() || !self.names.is_empty() || self.nodes_file.is_some();
-        self.node_count.is_some() || has_names || self.node.iter().any(|name| own_node(name).is_none())
+        self.node_count.is_some() || has_names || self.node.iter().any(|name| !is_own_name(name))
     }
 
     /// Returns the flag with its value and the name, if the options name exactly one node.
@@ -138,7 +145,7 @@ impl NodesArgs {
             None => String::new(),
         };
 
-        let from_node_option = self.node.iter().filter(|name| own_node(name).is_none());
+        let from_node_option = self.node.iter().filter(|name| !is_own_name(name));
         let given = self.nodes.iter().chain(&self.names).chain(from_node_option).map(String::as_str);
         let names = file.split(['\n', '\r']).chain(given).map(str::trim).filter(|name| !name.is_empty());
         Ok(names.map(str::to_owned).collect())

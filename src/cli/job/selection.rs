@@ -37,6 +37,8 @@ impl<'a> Jobs<'a> {
             if let Some(plan) = job.flags.value(PLAN) {
                 if job.is_saved {
                     job.program.check_for_saved(Path::new(plan))?;
+                } else if job.earlier().is_none() && args.graded.is_none() {
+                    job.program.check_for_plan(Path::new(plan), &job.flags)?;
                 }
                 recorded::check(Some(Path::new(plan)), job.earlier(), &job.program, line)?;
             }

@@ -7,10 +7,11 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
 use crate::workbench::report::Report;
 use crate::workbench::report::outcome::{FirstRun, Outcome, Status};
-use crate::workbench::text::exception_type::ExceptionType;
+use crate::workbench::text::stack_trace::names_error;
 use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::world::Closing;
 
 /// The text of `EADDRINUSE`, which each runtime prints.
 const PORT_IS_TAKEN: &str = "address already in use";
@@ -29,12 +30,12 @@ pub(super) struct Disturbed {
 }
 
 impl Disturbed {
-    /// Returns `None` if a run needs no second one. `late` is its gap of a late response, if that is new.
+    /// Returns `None` if a run needs no second one. `warning` is its [`warning_of_load`], if that is new.
     pub(super) fn of(
         judged: &Judged,
         report: &Report<'_>,
         task: Option<&Task>,
-        late: Option<Gap>,
+        warning: Option<Gap>,
     ) -> Option<Self> {
         let Judged { world, results, ending, .. } = judged;
         if !world.waits().ran_beside_others {
@@ -43,7 +44,7 @@ impl Disturbed {
         let mut outcome = Outcome::of(report);
         let task = task.filter(|_| outcome.verdict == Status::Valid);
         task.inspect(|task| task.check_rules(report, &mut outcome));
-        let reason = outcome.reason().or_else(|| late.map(|gap| gap.line()))?;
+        let reason = outcome.reason().or_else(|| warning.map(|gap| gap.line()))?;
 
         let shows_fault = if lacked_port(judged, &outcome) || results.gave_up_on_service(world) {
             false
@@ -87,6 +88,15 @@ impl Disturbed {
     }
 }
 
+/// Returns a warning that the load of other tests can have caused. Any other one would only repeat.
+pub(super) fn warning_of_load(Judged { world, results, .. }: &Judged) -> Option<Gap> {
+    let follows_timeout =
+        world.response_to_closed_client().is_some_and(|late| matches!(late.after, Closing::Timeout));
+    let unclear =
+        results.gaps.iter().find(|gap| gap.kind() == GapKind::UnclearFailure && world.was_machine_busy());
+    unclear.cloned().or_else(|| Gap::of_late_response(world).filter(|_| follows_timeout))
+}
+
 /// Whether a node has ended, or has written an exception, because another test had its port. That causes no wrong result.
 fn lacked_port(Judged { world, results, ending, .. }: &Judged, outcome: &Outcome) -> bool {
     let names_port = |text: &String| text.to_lowercase().contains(PORT_IS_TAKEN);
@@ -97,8 +107,7 @@ fn lacked_port(Judged { world, results, ending, .. }: &Judged, outcome: &Outcome
     let has_exited = results.failure.as_ref().is_some_and(|failure| !failure.reason.contains("signal"));
     // A node can go on without its port, and then end with a mistake.
     let mut last_words = ending.last_words.iter().rev();
-    let last_error =
-        last_words.find(|line| names_port(line) || ExceptionType::of(line).is_programming_error());
+    let last_error = last_words.find(|line| names_port(line) || names_error(line));
     let is_cause = (has_exited && last_error.is_some_and(names_port))
         || (results.failure.is_none() && outcome.stderr_cause.iter().any(names_port))
         || (outcome.blocking_gap().is_some()

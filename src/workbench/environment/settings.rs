@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::fault::{Fault, PlannedFault};
 use super::journal::{Address, Logging};
 use super::limits::Limits;
-use super::network::{Distribution, Latency, mix};
+use super::network::{Latency, mix};
 use super::scenario::Scenario;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
@@ -34,7 +34,7 @@ pub struct Settings {
     /// Duration of the phase in which operations start: at most [`TIME_MAX`](Self::TIME_MAX).
     pub time_limit: Duration,
     /// One-way latency of messages between nodes: a mean of at most [`TIME_MAX`](Self::TIME_MAX). In virtual time, most
-    /// races need a latency, such as [`Latency::LOCAL`].
+    /// races need one.
     pub latency: Latency,
     /// Kinds of faults with random times and targets.
     pub faults: Vec<Fault>,
@@ -74,7 +74,7 @@ pub struct Settings {
     pub limits: Limits,
 }
 
-/// Five nodes with a client each, five operations a second for ten seconds, no latency and no faults.
+/// Five nodes with a client each, five operations a second for ten seconds, [`Latency::LOCAL`] and no faults.
 impl Default for Settings {
     fn default() -> Self {
         Self {
@@ -84,7 +84,7 @@ impl Default for Settings {
             workers: 5,
             rate: Some(5.0),
             time_limit: Duration::from_secs(10),
-            latency: Latency { mean: Duration::ZERO, spread: Distribution::Constant },
+            latency: Latency::LOCAL,
             faults: Vec::new(),
             has_all_partitions: false,
             fault_interval: Duration::from_secs(10),

@@ -12,6 +12,7 @@ use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::{Agreements, Cluster};
 use crate::workbench::driver::hosts::Surroundings;
 use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
 
 /// Maximum messages that the test has not taken.
@@ -56,7 +57,12 @@ impl Environment {
     /// An environment for nodes with these numbers.
     pub(super) fn new(numbers: &[usize]) -> Self {
         let count = numbers.iter().max().map_or(0, |last| last + 1);
-        let settings = Settings { nodes: count, journal_size: usize::MAX, ..Settings::default() };
+        let settings = Settings {
+            nodes: count,
+            latency: Latency::NONE,
+            journal_size: usize::MAX,
+            ..Settings::default()
+        };
 
         let mut cluster = Cluster::new(&settings);
         cluster.accepts_any_client = true;

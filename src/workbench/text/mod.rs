@@ -1,7 +1,6 @@
 //! Numbers, escapes, encodings, SVG and the names of flags.
 
 pub(crate) mod chart;
-pub(crate) mod exception_type;
 pub(crate) mod file_error;
 pub(crate) mod flag;
 pub(crate) mod format;

@@ -84,6 +84,16 @@ pub(crate) fn names_error(line: &str) -> bool {
         || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
+/// Whether a runtime reports with this line that an exception has ended a thread or a task. The exception can follow later.
+pub(crate) fn reports_uncaught(line: &str) -> bool {
+    const STARTS: [&str; 3] = ["Exception in thread ", "Exception in callback ", "panic: "];
+    const ENDS: [&str; 2] =
+        ["Task exception was never retrieved", "terminated with exception (report_on_exception is true):"];
+    STARTS.iter().any(|start| line.starts_with(start))
+        || ENDS.iter().any(|end| line.trim_end().ends_with(end))
+        || (line.starts_with("thread '") && names_error(line))
+}
+
 /// Returns the name with which a stack trace begins, such as `NotLeader` in `NotLeader: n1`.
 fn trace_name<'a>(line: &'a str, next: Option<&&str>) -> Option<&'a str> {
     let name = line.split(':').next()?;
@@ -122,7 +132,7 @@ impl<'a> Excerpt<'a> {
     }
 
     /// Whether the line follows the frames of a Python traceback.
-    pub(crate) fn ends_traceback(self) -> bool {
+    fn ends_traceback(self) -> bool {
         let above_frames = self.before.iter().rfind(|line| !line.starts_with(' '));
         above_frames.is_some_and(|line| line.starts_with("Traceback (most recent call last)"))
     }
@@ -133,10 +143,12 @@ impl<'a> Excerpt<'a> {
         has_frames && self.after.iter().find(|line| is_plain(line)).is_some_and(|line| is_cause(line))
     }
 
-    /// Whether Python has raised another exception while it handled this one.
+    /// Whether Python has raised another exception in place of this one. A cause in the user's code stays.
     pub(crate) fn is_handled(self) -> bool {
-        const LINKS: [&str; 2] = ["During handling of the above", "The above exception was the direct cause"];
-        self.after.get(1).is_some_and(|line| LINKS.iter().any(|link| line.starts_with(link)))
+        self.after.iter().find(|line| !line.trim().is_empty()).is_some_and(|next| {
+            next.starts_with("During handling of the above")
+                || (next.starts_with("The above exception was the direct cause") && self.place().is_none())
+        })
     }
 
     /// Returns the text of Python's warning about a missing `await`, without its place.

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::Results;
 use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
-use super::handling::Handling;
-use super::observed::Observations;
+use super::observed::{Observations, handled_effect, handled_effects};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -23,21 +23,30 @@ pub(crate) struct Combined {
     /// The effects that a test has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) observed: Option<BTreeSet<String>>,
-    #[serde(default, skip_serializing_if = "Handling::is_empty")]
+    /// Only the summaries of earlier versions have this in place of effects.
+    #[serde(default, skip_serializing)]
     pub(crate) handling: Handling,
 }
 
+/// The types of requests that were handled, and that have failed, each with its node. A failure also has its code.
+#[derive(Clone, Debug, Default, Deserialize)]
+pub(crate) struct Handling {
+    handled: Vec<(String, usize)>,
+    failed: Vec<(String, usize, Option<i64>)>,
+}
+
 impl Combined {
-    pub(crate) fn of_test(world: &World, plan: &Plan) -> Self {
+    pub(crate) fn of_test(world: &World, results: &Results, plan: &Plan) -> Self {
         let mut faults = BTreeMap::new();
         add_counts(&mut faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
         let Observations { observed, missing, .. } = Observations::of(world.history(), world.workload());
         Self {
             faults,
-            unobserved: missing.into_iter().map(|effect| (effect, 1)).collect(),
+            unobserved: missing.iter().chain(&results.unhandled).map(|effect| (effect.clone(), 1)).collect(),
             // A reduced plan has only what its failure needs.
-            observed: (!plan.may_be_reduced()).then(|| observed.into_iter().collect()),
-            handling: Handling::of(world),
+            observed: (!plan.may_be_reduced())
+                .then(|| observed.into_iter().chain(handled_effects(world)).collect()),
+            handling: Handling::default(),
         }
     }
 
@@ -45,10 +54,12 @@ impl Combined {
     pub(crate) fn add(&mut self, other: Self) {
         add_counts(&mut self.faults, other.faults);
         add_counts(&mut self.unobserved, other.unobserved);
+        let Handling { handled, failed } = other.handling;
+        add_counts(&mut self.unobserved, failed.iter().map(|(kind, ..)| (handled_effect(kind), 1)));
         if let Some(observed) = other.observed {
-            self.observed.get_or_insert_default().extend(observed);
+            let handled = handled.iter().map(|(kind, _)| handled_effect(kind));
+            self.observed.get_or_insert_default().extend(observed.into_iter().chain(handled));
         }
-        self.handling.add(other.handling);
     }
 
     /// Replaces the gaps that a further test can disprove. `self` has to cover all tests so far.
@@ -61,14 +72,12 @@ impl Combined {
             .collect();
         gaps.retain(|gap| match gap.kind() {
             GapKind::Unobserved => self.observed.is_none(),
-            GapKind::Unhandled => false,
             _ => !injected.contains(gap),
         });
         if let Some(observed) = &self.observed {
             let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
             gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
         }
-        gaps.extend(self.handling.gaps());
     }
 
     /// Whether a test had this kind of fault. A power loss is also a kill.
@@ -123,6 +132,14 @@ mod tests {
         let shows = json!({"faults": {}, "observed": ["a write"]});
         assert_eq!(gaps_after(&[misses.clone(), cannot_show], &[]), ["never observed: a write"]);
         assert!(gaps_after(&[shows, misses], &[]).is_empty());
+    }
+
+    #[test]
+    fn the_types_of_an_earlier_summary_become_effects() {
+        let shard = |handled, failed| json!({"faults": {}, "observed": [], "handling": {"handled": handled, "failed": failed}});
+        let shards = [shard(json!([]), json!([["add", 1, null]])), shard(json!([["add", 1]]), json!([]))];
+        assert_eq!(gaps_after(&shards[..1], &[]), ["never observed: a handled add at each node"]);
+        assert!(gaps_after(&shards, &[]).is_empty());
     }
 
     #[test]

@@ -1,12 +1,11 @@
 //! Counts the operations of each kind, with the excuses of those that failed.
 
-use super::excuses::{Excuses, Faults, recovery_time};
+use super::excuses::{Faults, OperationExcuses};
 use crate::time::Instant;
-use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::{self, Excuse};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{ErrorKind, Invocation, Outcome, never_sent};
+use crate::workbench::history::{Invocation, never_sent};
 use crate::workbench::workload::{FINAL_ATTEMPTS, Workload, properties, reads_after_probes};
 
 /// Returns the operations that the counts of a test include: those of the workload, with its final reads.
@@ -64,17 +63,11 @@ pub(super) fn count_operations(
     }
 
     // If no operation of a kind succeeded, a fault may be the reason.
-    let (excuses, recovery) = (Excuses::new(faults, settings), recovery_time(settings));
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
+    let excuses = OperationExcuses::new(faults, workload, settings, began);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
-            // A test of a search can end before a correct node is ready, so early refusals are excused.
-            // The longer tests of the search show whether the refusals end.
-            let is_refused_in_search =
-                settings.search.is_drawn_in_virtual_time() && may_be_unready(invocation);
-            let may_be_starting = workload.may_need_a_leader() || is_refused_in_search;
-            let elected = if may_be_starting { began + recovery } else { began };
-            operation.excuse = excuse(invocation, elected, &excuses);
+            operation.excuse = excuses.of(invocation);
         }
     }
 
@@ -86,41 +79,4 @@ pub(super) fn count_operations(
         retry.excuse = Some(Excuse::Retry);
     }
     stats::check(&operations, settings.availability)
-}
-
-/// Whether the response is an error that a node returns while it is not ready.
-const fn may_be_unready(invocation: &Invocation) -> bool {
-    matches!(
-        invocation.error,
-        Some(ErrorKind::Code(ErrorCode::TEMPORARILY_UNAVAILABLE | ErrorCode::CRASH | ErrorCode::ABORT))
-    )
-}
-
-/// Returns the reason why an operation can fail on a correct node, if there is a reason. Until `elected`, the reason can be the
-/// election of a leader.
-fn excuse(invocation: &Invocation, elected: Instant, excuses: &Excuses) -> Option<Excuse> {
-    if invocation.answer().is_some() {
-        return None;
-    }
-
-    let code = match invocation.error {
-        Some(ErrorKind::Code(
-            ErrorCode::KEY_DOES_NOT_EXIST
-            | ErrorCode::KEY_ALREADY_EXISTS
-            | ErrorCode::PRECONDITION_FAILED
-            | ErrorCode::TXN_CONFLICT,
-        )) => return Some(Excuse::State),
-        Some(ErrorKind::Code(code)) => Some(code),
-        Some(ErrorKind::Malformed) => return None,
-        _ => None,
-    };
-    let Invocation { node, interval, .. } = *invocation;
-    if excuses.is_mistake(node, interval, code.filter(|_| matches!(invocation.outcome, Outcome::Fail(_)))) {
-        return None;
-    }
-    if interval.invoked < elected || excuses.has_fault(node, interval, code) {
-        return Some(Excuse::Faults);
-    }
-    // Without a fault, a conflict can abort an operation.
-    if code == Some(ErrorCode::ABORT) { Some(Excuse::State) } else { None }
 }

@@ -14,7 +14,7 @@ pub(crate) enum Decision {
     Failed,
 }
 
-/// Returns the outcome of runs, each with its verdict and its gaps. No run can make up for another.
+/// Returns the outcome of runs, each with its verdict and its gaps. No run can make up for another, and none at all is unknown.
 pub(crate) fn decide<'a>(runs: impl IntoIterator<Item = (Verdict, &'a Gaps)>) -> Decision {
     let of_run = |(verdict, gaps): (Verdict, &Gaps)| match verdict {
         Verdict::Invalid => Decision::Failed,
@@ -23,7 +23,7 @@ pub(crate) fn decide<'a>(runs: impl IntoIterator<Item = (Verdict, &'a Gaps)>) ->
         Verdict::Valid if gaps.is_empty() => Decision::Passed,
         Verdict::Valid => Decision::Warned,
     };
-    runs.into_iter().map(of_run).max().unwrap_or(Decision::Passed)
+    runs.into_iter().map(of_run).max().unwrap_or(Decision::Unknown)
 }
 
 impl Decision {
@@ -51,14 +51,14 @@ mod tests {
         GapKind::Stopped,
         GapKind::WrongRefusal,
         GapKind::Endless,
-        GapKind::Exception,
+        GapKind::FailedRequest,
         GapKind::Undecided,
         GapKind::BypassedFault,
         GapKind::FailedRun,
         GapKind::DifferentPrograms,
     ];
-    const WARNING: [GapKind; 4] =
-        [GapKind::OwnNode, GapKind::Unobserved, GapKind::LateResponse, GapKind::Other];
+    const WARNING: [GapKind; 5] =
+        [GapKind::OwnNode, GapKind::Unobserved, GapKind::LateResponse, GapKind::Exception, GapKind::Other];
 
     fn decide_on(runs: &[(Verdict, Gaps)]) -> Decision {
         decide(runs.iter().map(|(verdict, gaps)| (*verdict, gaps)))
@@ -68,7 +68,8 @@ mod tests {
     fn only_a_gap_with_evidence_blocks_a_pass() {
         let with = |kind: GapKind| decide_on(&[(Verdict::Valid, Gaps::from_iter([kind.into()]))]);
         assert_eq!(BLOCKING.map(with), [Decision::Unknown; 9]);
-        assert_eq!(WARNING.map(with), [Decision::Warned; 4]);
+        assert_eq!(WARNING.map(with), [Decision::Warned; 5]);
+        assert_eq!(decide_on(&[]), Decision::Unknown);
         assert_eq!(decide_on(&[(Verdict::Valid, Gaps::default())]), Decision::Passed);
     }
 

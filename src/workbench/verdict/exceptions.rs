@@ -1,113 +1,83 @@
-//! The exceptions on stderr that a correct node does not write.
+//! The exceptions on stderr. They explain failed requests, and by themselves are at most a warning.
 //!
-//! It can write one that it has handled: after a [setback](super::setbacks), for an error of its disk, or for a missing
-//! file while it starts. The journal and the type of an exception decide that, and not the words of its message.
+//! A correct node can log one that it has handled: while it starts, during a fault, for a refusal or after a failed call.
+//! Only the time of an exception decides that, and neither its type nor its message.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::calls::CallIndex;
-use super::gap::Gap;
-use super::gap_kind::GapKind;
-use super::logged::{Error, Origin, errors, group, stderr_by_node};
-use super::setbacks::Setbacks;
+use super::calls::{CallIndex, LazyIndex};
+use super::excuses::{reaction_time, times_of_setbacks};
+use super::logged::{Error, errors, group, stderr_by_node};
 use super::spans::Spans;
-use crate::services::Service;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::environment::fault::Group;
-use crate::workbench::environment::journal::{Address, EventKind};
+use crate::workbench::environment::journal::EventKind;
 use crate::workbench::history::Names;
-use crate::workbench::world::World;
+use crate::workbench::world::{EndedRequest, World};
 
-/// Returns the node and the time of each exception.
-pub(super) fn times(world: &World) -> BTreeSet<(usize, Instant)> {
-    Unexplained::of(world).certain.into_iter().map(|error| (error.node, error.at)).collect()
-}
-
-/// Describes the first exception.
+/// Describes the first exception that nothing explains.
 pub(crate) fn describe(world: &World, names: &Names) -> Option<String> {
-    describe_first(Unexplained::of(world).certain, names)
+    let index = std::cell::LazyCell::new(|| CallIndex::of(world));
+    Exceptions::of(world, &|| &index).describe_unexplained(names)
 }
 
-/// Returns the gap of the first exception. It only warns if an unseen failure can explain each exception.
-pub(super) fn gap(world: &World, names: &Names) -> Option<Gap> {
-    let Unexplained { certain, unclear } = Unexplained::of(world);
-    describe_first(certain, names).map(|text| Gap::new(GapKind::Exception, text)).or_else(|| {
-        let text = describe_first(unclear, names)?;
-        Some(Gap::new(
-            GapKind::UnclearException,
-            format!("{text}; a call over a socket or without a response can explain it"),
-        ))
-    })
+/// The exceptions of a test, in the order of their nodes and times.
+pub(super) struct Exceptions {
+    all: Vec<Error>,
+    /// The indexes of those that a correct node does not write.
+    unexplained: Vec<usize>,
+    reaction: Duration,
 }
 
-fn describe_first(errors: Vec<Error>, names: &Names) -> Option<String> {
-    Some(group(errors).iter().min_by_key(|group| group.first.at)?.describe(names))
-}
-
-/// The exceptions that the journal does not explain.
-struct Unexplained {
-    certain: Vec<Error>,
-    /// The exceptions that an [unseen failure](Setbacks::may_be_unseen) can explain.
-    unclear: Vec<Error>,
-}
-
-impl Unexplained {
-    fn of(world: &World) -> Self {
-        let exceptions = candidates(world);
-        if exceptions.iter().all(|error| error.origin == Some(Origin::Program)) {
-            return Self { certain: exceptions, unclear: Vec::new() };
+impl Exceptions {
+    pub(super) fn of(world: &World, index: LazyIndex<'_>) -> Self {
+        let all: Vec<_> = errors(&stderr_by_node(world)).filter(|error| error.is_certain).collect();
+        let mut unexplained = Vec::new();
+        if !all.is_empty() {
+            let (starts, setbacks) = (lines_of_starts(world), times_of_setbacks(world, index()));
+            let disk_faults: BTreeMap<_, _> =
+                world.settings().node_numbers().map(|node| (node, disk_fault_times(world, node))).collect();
+            let is_explained = |&Error { node, at, line, is_uncaught, .. }: &Error| {
+                let is_starting =
+                    || starts.iter().any(|(other, lines)| *other == node && lines.contains(&line));
+                // A node may exit after an error of its disk.
+                disk_faults[&node].contain(at)
+                    || (!is_uncaught && (setbacks[&node].contain(at) || is_starting()))
+            };
+            unexplained.extend((0..all.len()).filter(|&index| !is_explained(&all[index])));
         }
-
-        let index = CallIndex::of(world);
-        let (mut by_node, mut used_calls) = (BTreeMap::new(), BTreeMap::new());
-        let (explained, mut others): (Vec<_>, Vec<_>) = exceptions.into_iter().partition(|error| {
-            let setbacks =
-                by_node.entry(error.node).or_insert_with(|| Setbacks::of(world, &index, error.node));
-            let used_calls = used_calls.entry((error.node, error.identity())).or_default();
-            setbacks.explain(error, used_calls)
-        });
-
-        // After its limit, the journal shows no setbacks. An exception can repeat a handled one, or follow a call of its node.
-        if let Some(last) = world.journal().entries().last().filter(|_| !world.journal().is_complete()) {
-            let handled: BTreeSet<_> = explained.iter().map(Error::identity).collect();
-            others.retain(|error| {
-                let may_be_of_call =
-                    error.origin == Some(Origin::ProgramOrCall) && has_calls(world, error.node);
-                let repeats =
-                    error.at + world.answer_within() >= last.sent && handled.contains(&error.identity());
-                !(repeats || (may_be_of_call && error.at >= last.sent))
-            });
-        }
-
-        let (unclear, certain) = others.into_iter().partition(|error| {
-            error.origin.is_some_and(|origin| by_node[&error.node].may_be_unseen(origin, error.at))
-        });
-        Self { certain, unclear }
+        Self { all, unexplained, reaction: reaction_time(world) }
     }
-}
 
-/// Returns the exceptions that neither their type, a fault of the disk nor the start of their node explains.
-fn candidates(world: &World) -> Vec<Error> {
-    let lines = stderr_by_node(world);
-    let disk_faults: BTreeMap<_, _> =
-        world.settings().node_numbers().map(|node| (node, disk_fault_times(world, node))).collect();
-    let has_disk_fault =
-        |error: &Error| disk_faults.get(&error.node).is_some_and(|times| times.contain(error.at));
-    let mut exceptions: Vec<_> =
-        errors(&lines).filter(|error| error.origin.is_some() && !has_disk_fault(error)).collect();
-    if !exceptions.is_empty() {
-        let starts = lines_of_starts(world);
-        exceptions.retain(|error| {
-            !starts.iter().any(|(node, lines)| *node == error.node && lines.contains(&error.line))
-        });
+    /// Whether the node of a request has written an unexplained exception during it.
+    pub(super) fn confirm(&self, request: &EndedRequest) -> bool {
+        let during = self.during(request);
+        let first = self.unexplained.partition_point(|&index| index < during.start);
+        self.unexplained.get(first).is_some_and(|index| during.contains(index))
     }
-    exceptions
-}
 
-fn has_calls(world: &World, node: usize) -> bool {
-    let peers = world.settings().node_numbers().map(Address::Node);
-    peers.chain(Service::ALL.iter().copied().map(Address::Service)).any(|dest| world.has_called(node, dest))
+    /// Describes an exception during the first of these requests that has one. An unexplained one comes first.
+    pub(super) fn describe_during(&self, requests: &[&EndedRequest], names: &Names) -> Option<String> {
+        let mut during = requests.iter().flat_map(|request| self.during(request));
+        let unexplained = during.clone().find(|index| self.unexplained.binary_search(index).is_ok());
+        let identity = self.all[unexplained.or_else(|| during.next())?].identity();
+        Some(group(self.all.iter().filter(|error| error.identity() == identity).cloned())[0].describe(names))
+    }
+
+    /// Describes the first unexplained exception. An uncaught one comes first.
+    pub(super) fn describe_unexplained(&self, names: &Names) -> Option<String> {
+        let groups = group(self.unexplained.iter().map(|&index| self.all[index].clone()));
+        Some(groups.iter().min_by_key(|group| (!group.first.is_uncaught, group.first.at))?.describe(names))
+    }
+
+    fn during(&self, &EndedRequest { node, interval, .. }: &EndedRequest) -> Range<usize> {
+        let first = self.all.partition_point(|error| (error.node, error.at) < (node, interval.invoked));
+        first
+            ..self
+                .all
+                .partition_point(|error| (error.node, error.at) <= (node, interval.completed + self.reaction))
+    }
 }
 
 fn disk_fault_times(world: &World, node: usize) -> Spans {

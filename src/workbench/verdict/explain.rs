@@ -268,7 +268,10 @@ impl Writer<'_> {
                     });
                     self.lines.add(Kind::Detail, sentences);
                 }
-                Reason::Unmet(_, sentence) | Reason::UnreadKeys(sentence) | Reason::EarlierFile(sentence) => {
+                Reason::Unmet(_, sentence)
+                | Reason::UnreadKeys(sentence)
+                | Reason::EarlierFile(sentence)
+                | Reason::Gap(sentence) => {
                     self.lines.add(kind(Kind::Finding), [sentence]);
                 }
                 Reason::CutPlan => self.lines.add(kind(Kind::Finding), [CUT_PLAN]),

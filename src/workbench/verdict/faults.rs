@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::note::{Note, Topic};
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 use crate::workbench::environment::nemesis::{DiskEffect, Window};
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::{Seconds, counted};
@@ -14,9 +14,6 @@ const LOSSES_MAX: usize = 5;
 
 /// Maximum errors of refused writes that a sentence quotes.
 const ERRORS_MAX: usize = 5;
-
-/// Time after the last fault from which a test without a served request gets a note.
-const RECOVERY_MAX: Duration = Duration::from_secs(10);
 
 /// Describes each node that responded to the probes of a search, but served none.
 pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
@@ -80,23 +77,6 @@ fn describe_errors(writes: &[Invocation]) -> String {
     let omitted = nodes_by_error.len().saturating_sub(ERRORS_MAX);
     let rest = (omitted > 0).then(|| format!("and {}", counted(omitted, "other error")));
     errors.chain(rest).collect::<Vec<_>>().join("; ")
-}
-
-/// Returns a note if the cluster refused all requests for long after its last fault.
-pub(super) fn missing_recovery(world: &World) -> Option<String> {
-    let healed = world.faults().iter().map(|window| window.to.unwrap_or(Instant::END)).max()?;
-    let later: Vec<_> =
-        world.history().iter().filter(|invocation| invocation.interval.invoked > healed).collect();
-    let last = later.last()?.interval.invoked;
-    if last - healed < RECOVERY_MAX || later.iter().any(|invocation| is_served(invocation)) {
-        return None;
-    }
-    Some(format!(
-        "the nodes did not recover: they served none of {} after the last fault ended at {}. `messenger explore` \
-         fails such a test",
-        counted(later.len(), "request"),
-        Seconds(healed),
-    ))
 }
 
 /// Lists what files lost in the power losses up to this time. Later ones cannot explain the verdict.

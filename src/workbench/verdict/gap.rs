@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::gap_kind::{Effect, GapKind, Place, Subject};
-use crate::workbench::environment::fault::Fault;
+use crate::time::Duration;
+use crate::workbench::environment::fault::{Fault, Time};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::text::format::Seconds;
@@ -97,6 +98,15 @@ impl Gap {
         )
     }
 
+    /// Returns the gap of a seed whose final reads lacked values after this recovery, but not after a long one.
+    pub(crate) fn of_slow_recovery(seed: u64, recovery: Duration) -> Self {
+        let text = format!(
+            "in seed {seed}, values were missing {} after the faults, which `test` fails",
+            Time(recovery)
+        );
+        Self::new(GapKind::SlowRecovery, text)
+    }
+
     /// Returns the gap of a seed that ended because nodes sent without end.
     pub(crate) fn of_endless(seed: u64, workload: &str) -> Self {
         Self::new(
@@ -128,8 +138,8 @@ impl Gap {
     }
 
     /// The name of a kind with a description, such as `endless messages`.
-    pub(crate) fn name(&self) -> &'static str {
-        self.kind.label().trim_end_matches(": ")
+    pub(crate) fn name(&self) -> &str {
+        self.sentence.split(": ").next().unwrap_or_default()
     }
 
     /// Whether the gap has evidence of a fault, so that a test with it does not pass.
@@ -154,9 +164,9 @@ impl Gap {
     }
 
     fn with_description(&self, extend: impl FnOnce(&str) -> String) -> Self {
-        match self.sentence.strip_prefix(self.kind.label()) {
-            Some(description) if self.kind.row().subject == Subject::Event => {
-                Self::new(self.kind, extend(description))
+        match self.sentence.split_once(": ") {
+            Some((name, description)) if self.kind.row().subject == Subject::Event => {
+                Self { kind: self.kind, sentence: format!("{name}: {}", extend(description)) }
             }
             _ => self.clone(),
         }

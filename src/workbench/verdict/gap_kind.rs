@@ -6,16 +6,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum GapKind {
-    /// A type of request that some nodes have never handled.
+    /// A type of request that some nodes have never handled. Only earlier versions store it.
     Unhandled,
-    /// A type of request whose last requests hung at some nodes.
+    /// A type of request that never succeeds again at some nodes.
     Stopped,
     /// An error response that contradicts the other results.
     WrongRefusal,
     /// Nodes that sent without end.
     Endless,
-    /// An exception that its request does not explain.
-    Exception,
+    /// An error 13 or a timeout that nothing explains. In the files of 0.2.0, it is an exception on stderr.
+    #[serde(rename = "exception")]
+    FailedRequest,
     /// A check that did not finish. A wrong history is often the harder one to check.
     Undecided,
     /// A requested fault that the node's own files or sockets have bypassed.
@@ -52,8 +53,13 @@ pub(crate) enum GapKind {
     IdleFault,
     /// A response to a client that Maelstrom would have closed.
     LateResponse,
-    /// An exception that only a failure outside the journal can explain, such as a call over a socket.
-    UnclearException,
+    /// An exception on stderr that nothing explains.
+    #[serde(rename = "unclear-exception")]
+    Exception,
+    /// Failed requests that only a busy machine, or a call that the journal lacks, can explain.
+    UnclearFailure,
+    /// A seed whose values have arrived only after a long recovery.
+    SlowRecovery,
     /// An effect that no operation has shown, such as `a write`.
     Unobserved,
     /// A kind of fault that `--nemesis` names, and that no seed of a search had.
@@ -119,14 +125,16 @@ impl GapKind {
             Self::Stopped => (BlocksPass, LastLine, Event, "stopped handling: "),
             Self::WrongRefusal => (BlocksPass, LastLine, Event, "wrong refusal: "),
             Self::Endless => (BlocksPass, LastLine, Seed, "endless messages: "),
-            Self::Exception => (BlocksPass, LastLine, Event, "exception: "),
+            Self::FailedRequest => (BlocksPass, LastLine, Event, "failed request: "),
             Self::Undecided => (BlocksPass, LastLine, Seed, "undecided: "),
             Self::BypassedFault => (BlocksPass, LastLine, Event, "bypassed fault: "),
             Self::FailedRun => (BlocksPass, LastLine, Seed, "failed run: "),
             Self::DifferentPrograms => (BlocksPass, LastLine, Lack, "different programs: "),
 
             Self::LateResponse => (Warns, Test, Event, "late response: "),
-            Self::UnclearException => (Warns, Test, Event, "unclear exception: "),
+            Self::Exception => (Warns, Test, Event, "exception: "),
+            Self::UnclearFailure => (Warns, LastLine, Event, "unclear failure: "),
+            Self::SlowRecovery => (Warns, LastLine, Seed, "slow to recover: "),
             Self::Unobserved => (Warns, Test, Lack, "never observed: "),
             Self::MissedFault => (Warns, LastLine, Lack, "never injected: "),
             Self::IdleFault | Self::FewSeeds => (Warns, LastLine, Lack, ""),
@@ -154,15 +162,12 @@ impl GapKind {
     /// The next step after a gap that blocks a pass, unless its sentence has one.
     pub(super) const fn advice(self) -> Option<&'static str> {
         Some(match self {
-            Self::Unhandled => {
-                "find out why these nodes respond to no such request with success: their stderr is in the report"
-            }
-            Self::Stopped => {
-                "find out why the first of these requests got no response: it can wait for a lock, or for a call without a timeout"
+            Self::Unhandled | Self::Stopped => {
+                "follow the first of these requests in the events, up to its error, or to the lock or call that it waits for"
             }
             Self::WrongRefusal => "refuse a request only after reading the latest value of its key",
-            Self::Exception => {
-                "fix the cause of the exception; if the node expects it, log only its text, without its type or trace"
+            Self::FailedRequest => {
+                "fix the exception or follow the request in the events; a node that refuses a request on purpose can send error 11"
             }
             _ => return None,
         })

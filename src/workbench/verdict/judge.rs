@@ -1,8 +1,5 @@
 //! Finds the reasons for the verdict among the results of a test.
 
-use super::gap::Gap;
-use super::gap_kind::GapKind;
-use super::hung::Hung;
 use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
@@ -11,14 +8,9 @@ use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
 use crate::workbench::cluster::FailureKind;
-use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::{UnknownCause, lin_kv, reads_after_probes};
-use crate::workbench::world::{World, is_served};
-
-const LOCK: &str = "the request that hung first can wait for a lock that an earlier one has not released, for example after an \
-                    error, or for a call without a timeout";
-const FAULT_OR_LOCK: &str = "A fault can explain that, and so can a lock that stays locked";
+use crate::workbench::world::World;
 
 impl Results {
     /// Sets the reasons, the verdict, and the explanations that only some verdicts have.
@@ -61,7 +53,7 @@ impl Results {
             self.accept_short_plan(world);
         }
         if self.failure.is_none() {
-            self.add_hung_requests(world);
+            self.add_failed_requests(world);
         }
         self.add_evidence(world);
     }
@@ -84,7 +76,6 @@ impl Results {
             if self.failed_request(world).is_some() {
                 self.why = self.find_causes(world, &[]);
             }
-            self.add_notes(faults::missing_recovery(world));
             let bypassed: Vec<_> = bypass::gaps(world).filter(|_| self.verdict == Verdict::Valid).collect();
             if bypassed.is_empty() {
                 self.add_notes(faults::empty_data_folders(world));
@@ -109,49 +100,6 @@ impl Results {
         {
             reasons[anomaly..=hung].rotate_right(1);
         }
-    }
-
-    /// Finds the request that hung first, and the nodes that have stopped handling a type.
-    fn add_hung_requests(&mut self, world: &World) {
-        let (hung, by_type) = (Hung::of(world), world.requests_by_type());
-        let history = world.history();
-        // A few timeouts do not explain many errors.
-        let first_if_usual = |is_wanted: &dyn Fn(&Invocation) -> bool| {
-            let failed = history.iter().filter(|one| is_wanted(one) && !one.is_local && !is_served(one));
-            let timeouts = failed.clone().filter(|one| silence::has_timed_out(one)).count();
-            hung.first(|request| is_wanted(&history[request.operation]))
-                .filter(|_| 2 * timeouts >= failed.count())
-        };
-
-        self.first_hung = match self.main_reason() {
-            None => {
-                // The gap `never handled` covers the other nodes.
-                let stopped = hung.describe(|kind, node| by_type.has_handled(node, kind));
-                self.hung_note = match &stopped {
-                    Some(_) => Some(LOCK.to_owned()),
-                    // Followers often drop the requests that they cannot forward.
-                    None if world.workload().may_need_a_leader() => None,
-                    None => hung
-                        .describe_excused()
-                        .map(|nodes| format!("{nodes}, and never got a response. {FAULT_OR_LOCK}")),
-                };
-                let first = hung.first_of_stopped().filter(|_| stopped.is_some());
-                self.gaps.extend(stopped.map(|text| Gap::new(GapKind::Stopped, text)));
-                first
-            }
-            Some(Reason::Anomaly) => {
-                self.hung_note = hung
-                    .describe(|_, _| true)
-                    .map(|nodes| format!("also, {}", Gap::new(GapKind::Stopped, nodes)));
-                hung.first_of_stopped()
-            }
-            Some(Reason::NoSuccess(kind) | Reason::NotObserved(kind)) => {
-                first_if_usual(&|one| one.operation.f == kind)
-            }
-            Some(Reason::NothingChecked | Reason::Unavailable) => first_if_usual(&|_| true),
-            Some(Reason::Unresponsive | Reason::NoRecovery | Reason::Unread(_)) => hung.first(|_| true),
-            Some(_) => None,
-        };
     }
 
     /// Adds the reason that no node has accepted a write, unless virtual time can be the cause.
@@ -200,6 +148,7 @@ impl Results {
             | Reason::RealTime
             | Reason::BusyMachine
             | Reason::EarlierFile(_)
+            | Reason::Gap(_)
             | Reason::PowerLossNotApplied => None,
         }
     }

@@ -4,8 +4,10 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use super::errors::{is_routine, shortened};
+use super::excuses::active_times;
 use crate::node::parse_dropped;
 use crate::store::{parse_logged_error, refers_to_log};
 use crate::telemetry::ignored_options::parse_ignored;
@@ -13,11 +15,10 @@ use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::Names;
-use crate::workbench::text::exception_type::ExceptionType;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::log_line::{error_code, has_error_level, without_date};
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::text::stack_trace::{Excerpt, without_cause, without_margin};
+use crate::workbench::text::stack_trace::{Excerpt, reports_uncaught, without_cause, without_margin};
 use crate::workbench::world::World;
 
 /// Maximum number of errors that are described.
@@ -92,14 +93,20 @@ impl Logged {
         };
 
         let mut groups = group(errors(&lines).filter(|error| error.class != Class::Routine));
-        groups.sort_by_key(|group| {
-            (group.first.class, group.first.at, group.first.place.is_none(), group.first.line)
+        // A node can log an exception that it handles during a fault, or while it starts, such as that for a missing file.
+        let may_be_handled = |&Error { node, at, is_exception, is_uncaught, .. }: &Error| {
+            is_exception
+                && (at <= world.started()
+                    || (!is_uncaught
+                        && active_times(world, node).any(|(from, to)| (from..=to).contains(&at))))
+        };
+        groups.sort_by_cached_key(|Group { first, .. }| {
+            (first.class, may_be_handled(first), first.at, first.place.is_none(), first.line)
         });
         let cause = groups.iter().position(can_be_cause).map(|index| {
             let group = groups.remove(index);
-            // A node can print an exception that it handles while it starts, such as that for a missing file.
-            let Error { class, is_exception, at, .. } = group.first;
-            group.into_cause(class == Class::Bug && (!is_exception || at > world.started()), names)
+            let is_mistake = group.first.class == Class::Bug && !may_be_handled(&group.first);
+            group.into_cause(is_mistake, names)
         });
 
         groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
@@ -147,7 +154,13 @@ pub(super) struct Stderr<'a> {
 impl Stderr<'_> {
     /// Returns the errors in order.
     fn errors(&self, node: usize) -> impl Iterator<Item = Error> {
-        (0..self.lines.len()).filter_map(move |line| self.error_in(line, node))
+        let mut is_uncaught = false;
+        (0..self.lines.len()).filter_map(move |line| {
+            is_uncaught |= reports_uncaught(without_date(self.lines[line]));
+            let mut error = self.error_in(line, node)?;
+            error.is_uncaught = error.is_exception && mem::take(&mut is_uncaught);
+            Some(error)
+        })
     }
 
     /// Returns the error that the line with this index reports.
@@ -164,7 +177,8 @@ impl Stderr<'_> {
             line,
             class,
             is_exception: false,
-            origin: None,
+            is_certain: false,
+            is_uncaught: false,
             text,
             place: None,
         };
@@ -174,34 +188,25 @@ impl Stderr<'_> {
         }
         // An error of the durable log ends a node of this crate.
         if let Some(text) = excerpt.line.strip_prefix(ERROR_PREFIX).and_then(parse_logged_error) {
-            return Some(Error {
-                is_exception: true,
-                origin: Some(Origin::Program),
-                ..error(Class::Bug, text)
-            });
+            return Some(Error { is_exception: true, is_certain: true, ..error(Class::Bug, text) });
         }
 
-        // A later exception of Python hides the one that it handles, unless that one is a mistake.
-        let exception = excerpt
-            .is_exception()
-            .then(|| ExceptionType::of_excerpt(excerpt))
-            .filter(|kind| !excerpt.is_handled() || (kind.is_programming_error() && !kind.is_about_key()));
-        let is_exception = exception.is_some();
+        let mut is_exception = excerpt.is_exception();
         // A trace of the JVM can be longer than the excerpt.
-        let with_whole_trace = Excerpt { after: &self.lines[line + 1..], ..excerpt };
-        if exception.is_some_and(ExceptionType::defers_to_cause) && with_whole_trace.is_wrapper() {
+        if is_exception && (Excerpt { after: &self.lines[line + 1..], ..excerpt }).is_wrapper() {
             return None;
         }
+        is_exception = is_exception && !excerpt.is_handled();
         let place = is_exception.then(|| excerpt.place()).flatten();
         let excerpt = Excerpt { line: without_cause(excerpt.line), ..excerpt };
-        let class = classify(excerpt.line, exception, place.is_some())?;
-        let origin = exception.and_then(|kind| origin(excerpt.line, kind, place.is_some()));
-        // A handler can catch the `TypeError` of a missing value, and raise its refusal.
-        let origin = origin.map(|origin| if excerpt.is_handled() { Origin::ProgramOrKey } else { origin });
+        let class = classify(excerpt.line, is_exception, place.is_some())?;
+        let is_sentence =
+            ["Error:", "Error ", "Exception while "].iter().any(|start| excerpt.line.starts_with(start));
+        let is_certain = is_exception && (place.is_some() || !is_sentence);
 
         // If `main` returns or unwraps an error of the durable log, Rust's own text only refers to the logged line.
         let text = text(excerpt);
-        (!refers_to_log(&text)).then(|| Error { is_exception, origin, place, ..error(class, text) })
+        (!refers_to_log(&text)).then(|| Error { is_exception, is_certain, place, ..error(class, text) })
     }
 }
 
@@ -216,16 +221,7 @@ enum Class {
     Routine,
 }
 
-/// What can cause an exception, by its type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Origin {
-    Program,
-    /// The program, or a key that is missing or has another value.
-    ProgramOrKey,
-    /// The program, a failed call or a refusal.
-    ProgramOrCall,
-}
-
+#[derive(Clone)]
 pub(super) struct Error {
     pub(super) node: usize,
     pub(super) at: Instant,
@@ -233,19 +229,16 @@ pub(super) struct Error {
     pub(super) line: usize,
     class: Class,
     is_exception: bool,
-    /// `None` unless this is an exception that the program can have caused.
-    pub(super) origin: Option<Origin>,
+    /// Whether it is an exception, and cannot be a plain sentence.
+    pub(super) is_certain: bool,
+    /// Whether the runtime reports that it has ended a thread or a task.
+    pub(super) is_uncaught: bool,
     text: String,
     /// The file and line of an exception.
     place: Option<String>,
 }
 
 impl Error {
-    /// The last integer of the text, such as the key of a `KeyError`.
-    pub(super) fn last_integer(&self) -> Option<i64> {
-        self.text.rsplit(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
-    }
-
     /// What errors have in common that differ only in their values.
     pub(super) fn identity(&self) -> impl Ord + use<> {
         (self.class, pattern(&self.text), self.place.clone())
@@ -253,35 +246,22 @@ impl Error {
 }
 
 /// Returns the class of a line that reports an error.
-fn classify(line: &str, exception: Option<ExceptionType<'_>>, has_trace: bool) -> Option<Class> {
+fn classify(line: &str, is_exception: bool, has_trace: bool) -> Option<Class> {
     let is_own = LOG_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
-    if !is_own && exception.is_none() && !has_error_level(line) {
+    if !is_own && !is_exception && !has_error_level(line) {
         return None;
     }
 
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    let kind = exception.unwrap_or_else(|| ExceptionType::of(name));
     Some(match error_code(line) {
-        _ if kind.is_interruption() => Class::Other,
         _ if has_trace => Class::Bug,
         Some(code) if is_routine(Some(code)) && !is_own => Class::Routine,
         Some(code) if is_routine(Some(code)) => Class::Other,
         Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH) => Class::Bug,
         // Without a trace, `Error` can also be the first word of a sentence.
-        _ if exception.is_some() && name != "Error" => Class::Bug,
+        _ if is_exception && name != "Error" => Class::Bug,
         _ => Class::Other,
     })
-}
-
-/// Returns `None` if a fault causes an exception by itself, as with a timeout, or if the line can be a plain sentence.
-fn origin(line: &str, kind: ExceptionType<'_>, has_trace: bool) -> Option<Origin> {
-    let is_sentence = ["Error:", "Error ", "Exception "].iter().any(|start| line.starts_with(start));
-    let is_harmless = (is_sentence && !has_trace) || error_code(line) == Some(ErrorCode::TIMEOUT);
-    if kind.is_interruption() || (is_harmless && !kind.is_programming_error()) {
-        return None;
-    }
-    let mistake = if kind.is_about_key() { Origin::ProgramOrKey } else { Origin::Program };
-    Some(if kind.is_programming_error() { mistake } else { Origin::ProgramOrCall })
 }
 
 /// Returns the text of an error. Rust prints that of a panic below its place.
@@ -302,7 +282,7 @@ fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
         FailureKind::Timeout(_) => error.is_exception || error.class == Class::Bug,
         _ => false,
     };
-    let is_sure = |error: &Error| error.class == Class::Bug || error.place.is_some();
+    let is_sure = |error: &Error| (error.place.is_some(), error.class == Class::Bug);
     let errors: Vec<_> = stderr
         .errors(failure.node)
         .filter(|error| error.class != Class::Routine && explains(error))
@@ -392,34 +372,19 @@ mod tests {
     }
 
     #[test]
-    fn the_type_of_an_exception_gives_its_origin() {
-        let wrapped = |cause| {
-            let frames = "\tat A.b(A.java:1)\n".repeat(TRACE_MAX + 1);
-            format!(
-                "java.lang.RuntimeException: no\n{frames}Caused by: {cause}\n\tat A.c(A.java:2)\n\t... 3 more"
-            )
-        };
-        for (stderr, origin) in [
-            ("ValueError: error 20", Some(Origin::ProgramOrCall)),
-            ("ValueError: timed out", Some(Origin::ProgramOrCall)),
-            ("Error: timed out\n    at f (/a.js:1:2)", Some(Origin::ProgramOrCall)),
-            ("NameError: timeout", Some(Origin::Program)),
-            ("KeyError: 1", Some(Origin::ProgramOrKey)),
-            ("java.lang.InterruptedException: sleep interrupted\n\tat A.b(A.java:1)", None),
-            ("Error: error 13", None),
-            ("Exception while calling n1", None),
-            ("TimeoutError: no", None),
-            ("Error: error 0: no response from n1\n    at f (/a.js:1:2)", None),
-            ("TypeError: error 0: no\n    at f (/a.js:1:2)", Some(Origin::Program)),
-            (&wrapped("java.util.concurrent.TimeoutException"), None),
-            (&wrapped("java.lang.NullPointerException"), Some(Origin::Program)),
-            (
-                "Traceback (most recent call last):\n  File \"a.py\", line 1, in a\nException: TimeoutError: no",
-                Some(Origin::ProgramOrCall),
-            ),
+    fn the_heading_of_a_runtime_marks_the_next_exception_as_uncaught() {
+        let python = "Traceback (most recent call last):\n  File \"a.py\", line 1, in a\nTimeoutError";
+        let frames = "\tat A.b(A.java:1)\n".repeat(TRACE_MAX + 1);
+        let java = format!("java.lang.Error: no\n{frames}Caused by: a.TimeoutException\n\tat A.c(A.java:2)");
+        for (stderr, expected) in [
+            (format!("Exception in thread Thread-1 (f):\n{python}\n{python}"), &[true, false][..]),
+            (format!("ERROR:asyncio:Task exception was never retrieved\nfuture: <Task>\n{python}"), &[true]),
+            (format!("{java}\nException in thread \"a\" {java}"), &[false, true]),
+            ("thread 'a' panicked at a.rs:1:2:\nno".to_owned(), &[true]),
+            ("Error: error 13\nException while calling n1".to_owned(), &[]),
         ] {
-            let origins: Vec<_> = errors(stderr).iter().map(|error| error.origin).collect();
-            assert_eq!(origins, [origin], "{stderr}");
+            let found = errors(&stderr).into_iter().filter(|error| error.is_certain);
+            assert_eq!(found.map(|error| error.is_uncaught).collect::<Vec<_>>(), expected, "{stderr}");
         }
     }
 
@@ -455,7 +420,7 @@ mod tests {
             ("error 0: no response from n1", Some(Class::Routine)),
             ("error 11: not the leader", Some(Class::Routine)),
             ("Error 11: not the leader", Some(Class::Routine)),
-            ("TimeoutError: no response from n1, retrying", Some(Class::Other)),
+            ("TimeoutError: no response from n1, retrying", Some(Class::Bug)),
             ("Fatal: cannot open the log", Some(Class::Other)),
             ("error counting votes", Some(Class::Other)),
             ("panic: error 20: no key\ngoroutine 1 [running]:\nmain.f()\n\t/a/main.go:5", Some(Class::Bug)),
@@ -486,6 +451,7 @@ mod tests {
         for (stderr, expected) in [
             (format!("Exception in thread Thread-1 (f):\n{}", python("StopIteration")), "StopIteration"),
             (format!("{}{chained}{}", python("KeyError: 1"), python("NotLeader: n1")), "NotLeader: n1"),
+            (format!("{}\n{chained}\n{}", python("KeyError: 1"), python("Stale")), "Stale"),
             ("failed: TypeError: no\n    at f (/a.js:1:2)".to_owned(), "failed: TypeError: no"),
             ("thread 'main' panicked at a.rs:1:2:\nno".to_owned(), "thread 'main' panicked at a.rs:1:2: no"),
         ] {
@@ -512,28 +478,18 @@ mod tests {
             format!("{outer}\n    at f (/a.js:1:2) {{\n  [cause]: {cause}:3:4) {{\n    errno: 1\n  }}\n}}")
         };
         for (stderr, expected) in [
-            (group.join("\n"), vec![("Stale: 1", Some("a.py:2"), true), ("TimeoutError", None, false)]),
+            (group.join("\n"), vec![("Stale: 1", Some("a.py:2")), ("TimeoutError", None)]),
             (
                 caused("Error: no", "TypeError: no\n      at g (/a.js"),
-                vec![("TypeError: no", Some("a.js:3"), true)],
-            ),
-            (
-                caused("TypeError: fetch failed", "Error: read ECONNRESET\n      at g (node:net"),
-                vec![
-                    ("TypeError: fetch failed", Some("a.js:1"), false),
-                    ("Error: read ECONNRESET", None, false),
-                ],
+                vec![("TypeError: no", Some("a.js:3"))],
             ),
             (
                 caused("Error: no", "AggregateError [ECONNREFUSED]: \n      at g (node:net"),
-                vec![("AggregateError [ECONNREFUSED]:", None, false)],
+                vec![("AggregateError [ECONNREFUSED]:", None)],
             ),
         ] {
             let errors = errors(&stderr);
-            let found: Vec<_> = errors
-                .iter()
-                .map(|error| (&*error.text, error.place.as_deref(), error.origin.is_some()))
-                .collect();
+            let found: Vec<_> = errors.iter().map(|error| (&*error.text, error.place.as_deref())).collect();
             assert_eq!(found, expected);
         }
     }
@@ -566,7 +522,10 @@ mod tests {
         };
         for (lines, expected) in [
             (vec!["KeyError: 1", "Error: shutting down"], "KeyError: 1"),
-            (vec!["KeyError: 1", "TypeError: no", "ConnectionError: retrying"], "TypeError: no"),
+            (
+                vec!["KeyError: 1", "TypeError: no", "    at f (/a.js:1:2)", "IoError: retrying"],
+                "TypeError: no",
+            ),
             (vec!["KeyError: 1", "TimeoutError: no", "    at f (/a.js:1:2)"], "TimeoutError: no"),
             (vec!["Error: slow", "Error: no such file"], "Error: no such file"),
         ] {

@@ -62,6 +62,7 @@ impl Results {
             | Reason::RealTime
             | Reason::BusyMachine
             | Reason::EarlierFile(_)
+            | Reason::Gap(_)
             | Reason::PowerLossNotApplied => return None,
         })
     }

@@ -45,6 +45,8 @@ pub(crate) enum Reason {
     PowerLossNotApplied,
     /// The test has failed after a node has read a file of an earlier test, as the sentence explains.
     EarlierFile(String),
+    /// The line of a gap that blocks the pass of a simulation. A command keeps the gaps apart, to combine those of its tests.
+    Gap(String),
 }
 
 /// The name of [`Reason::CutPlan`].
@@ -85,6 +87,7 @@ impl Reason {
             Self::BusyMachine => (Unknown, Some("busy-machine"), Machine),
             Self::PowerLossNotApplied => (Unknown, Some("power-loss-not-applied"), Machine),
             Self::EarlierFile(_) => (Unknown, Some("earlier-file"), Nodes),
+            Self::Gap(_) => (Unknown, None, Nodes),
         }
     }
 

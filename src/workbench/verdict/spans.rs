@@ -10,12 +10,6 @@ impl Spans {
         self.overlap(at, at)
     }
 
-    /// Returns the start of the span that has this time.
-    pub(super) fn start_of(&self, at: Instant) -> Option<Instant> {
-        let first = self.0.partition_point(|&(_, end)| end < at);
-        self.0.get(first).map(|&(start, _)| start).filter(|&start| start <= at)
-    }
-
     pub(super) fn overlap(&self, from: Instant, to: Instant) -> bool {
         let first = self.0.partition_point(|&(_, end)| end < from);
         self.0.get(first).is_some_and(|&(start, _)| start <= to)
@@ -49,7 +43,6 @@ mod tests {
             [(8, 8), (1, 5), (2, 3), (7, 6)].into_iter().map(|(a, b)| (at(a), at(b))).collect();
         let times: Vec<_> = (0..10).filter(|&time| spans.contain(at(time))).collect();
         assert_eq!(times, [1, 2, 3, 4, 5, 8]);
-        assert_eq!([spans.start_of(at(3)), spans.start_of(at(6))], [Some(at(1)), None]);
         assert!(spans.overlap(at(6), at(9)) && !spans.overlap(at(6), at(7)));
     }
 }

@@ -5,15 +5,11 @@
 use super::counts::count_operations;
 use super::excuses::Faults;
 use super::{Results, silence};
-use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::Seconds;
 use crate::workbench::world::waits::Stall;
 use crate::workbench::world::{World, is_served};
-
-/// Time for which a stall can last longer than its record, or leave work behind.
-const MARGIN: Duration = Duration::from_secs(1);
 
 impl Results {
     /// Blames no node for the missing responses that coincide with a stall.
@@ -24,7 +20,7 @@ impl Results {
 
         if let Some(failure) = &mut self.failure {
             if silence::stuck_node(world).is_some()
-                && let Some(stall) = during(world, silence::stuck_since(world), world.now())
+                && let Some(stall) = world.waits().stall_during(silence::stuck_since(world), world.now())
             {
                 failure.verdict = Verdict::Unknown;
                 failure.reason = format!("{}, but {}", failure.reason, describe(stall));
@@ -59,17 +55,12 @@ impl Results {
     pub(super) fn excuse_stalled_values(&mut self, world: &World) -> bool {
         let finals = world.history().iter().filter(|invocation| invocation.is_final);
         let read = finals.map(|invocation| invocation.interval.completed).max();
-        let stall = read.and_then(|read| during(world, world.started() + world.run_time(), read));
+        let stall =
+            read.and_then(|read| world.waits().stall_during(world.started() + world.run_time(), read));
         let Some(stall) = stall.filter(|_| self.lacks_values(world)) else { return false };
         self.stall = Some(describe(stall));
         true
     }
-}
-
-/// Returns the longest stall between two times.
-pub(super) fn during(world: &World, from: Instant, to: Instant) -> Option<Stall> {
-    let stalls = world.waits().stalls.iter().filter(|stall| stall.from <= to && from <= stall.to + MARGIN);
-    stalls.max_by_key(|stall| stall.to - stall.from).copied()
 }
 
 /// Returns a stall during a request that timed out or was refused.
@@ -77,7 +68,7 @@ fn stall_of_failure(world: &World, request: &Invocation) -> Option<Stall> {
     if is_served(request) {
         return None;
     }
-    during(world, request.interval.invoked, request.interval.completed)
+    world.waits().stall_during(request.interval.invoked, request.interval.completed)
 }
 
 /// Returns a stall during a failed request, if the counts are not invalid without all such requests.
@@ -104,6 +95,7 @@ mod tests {
     use super::*;
     use crate::handler_fn;
     use crate::node::{Config, Node};
+    use crate::time::{Duration, Instant};
     use crate::workbench::driver::simulation;
     use crate::workbench::environment::settings::Settings;
     use crate::workbench::workload::Workload;

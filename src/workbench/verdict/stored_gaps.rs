@@ -6,7 +6,7 @@ use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
 
 /// The kinds that a version without stored kinds had, as far as they matter and their label identifies them.
-const LABELLED: [GapKind; 11] = [
+const LABELLED: [GapKind; 10] = [
     GapKind::WrongRefusal,
     GapKind::LateResponse,
     GapKind::Unobserved,
@@ -14,7 +14,6 @@ const LABELLED: [GapKind; 11] = [
     GapKind::Stopped,
     GapKind::Undecided,
     GapKind::Endless,
-    GapKind::Exception,
     GapKind::MissedFault,
     GapKind::OwnNode,
     GapKind::NoRaceDetector,
@@ -52,6 +51,9 @@ impl<'de> Deserialize<'de> for Gaps {
 fn kind_from_sentence(sentence: &str) -> GapKind {
     if sentence.starts_with("only ") && sentence.contains(" seeds ran; ") {
         return GapKind::FewSeeds;
+    }
+    if sentence.starts_with("exception: ") {
+        return GapKind::FailedRequest;
     }
     LABELLED.into_iter().find(|kind| sentence.starts_with(kind.label())).unwrap_or(GapKind::Other)
 }

@@ -46,6 +46,7 @@ impl Workload for Broadcast {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
+            never_refused: &["broadcast", "read"],
             keeps_client_after: &["read"],
             form: Form::Object { has_elements: true },
             ..Properties::default()

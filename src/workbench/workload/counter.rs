@@ -55,7 +55,7 @@ macro_rules! workloads {
             }
 
             fn properties(&self) -> Properties {
-                $properties
+                Properties { never_refused: &["add", "read"], ..$properties }
             }
 
             fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -34,7 +34,12 @@ impl Workload for Echo {
     }
 
     fn properties(&self) -> Properties {
-        Properties { is_in_maelstrom: true, order: Order::Ignored, ..Properties::default() }
+        Properties {
+            is_in_maelstrom: true,
+            never_refused: &["echo"],
+            order: Order::Ignored,
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -43,6 +43,7 @@ impl Workload for GSet {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
+            never_refused: &["add", "read"],
             form: Form::Object { has_elements: true },
             ..Properties::default()
         }

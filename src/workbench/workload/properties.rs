@@ -24,6 +24,8 @@ pub struct Properties {
     pub(crate) has_unknown_kinds: bool,
     /// Whether a correct node can refuse each request of one kind.
     pub(crate) may_refuse_a_kind: bool,
+    /// The types of requests that no state of the data makes fail.
+    pub(crate) never_refused: &'static [&'static str],
     /// Whether a node that depends on a leader has to serve its clients, although it gets no final read.
     pub(crate) needs_each_node: bool,
     /// Whether it is unknown if the nodes elect a leader.

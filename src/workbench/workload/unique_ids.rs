@@ -35,6 +35,7 @@ impl Workload for UniqueIds {
     fn properties(&self) -> Properties {
         Properties {
             is_in_maelstrom: true,
+            never_refused: &["generate"],
             keeps_client_after: &["generate"],
             order: Order::Ignored,
             ..Properties::default()

@@ -51,6 +51,17 @@ pub(crate) struct Waits {
     pub(crate) stalls: VecDeque<Stall>,
 }
 
+impl Waits {
+    /// Returns the longest stall between two times.
+    pub(crate) fn stall_during(&self, from: Instant, to: Instant) -> Option<Stall> {
+        /// Time for which a stall can last longer than its record, or leave work behind.
+        const MARGIN: Duration = Duration::from_secs(1);
+
+        let stalls = self.stalls.iter().filter(|stall| stall.from <= to && from <= stall.to + MARGIN);
+        stalls.max_by_key(|stall| stall.to - stall.from).copied()
+    }
+}
+
 /// What the open sockets of the nodes show at one moment.
 #[cfg(unix)]
 #[derive(Clone, Copy, Debug)]

@@ -135,7 +135,10 @@ fn errors_suggest_the_right_command_line() {
             "Did you mean `messenger test --nemesis partition --bin ./node.py`?",
         ),
         ("--bin ./node.py -w echo", "Did you mean `messenger test --bin ./node.py -w echo`?"),
-        ("test -w lin-kv --node rafft", "expected raft, g-counter-over-seq-kv, or a name such as n1"),
+        (
+            "test -w lin-kv --node rafft",
+            "expected default, raft, g-counter-over-seq-kv, or a name such as n1",
+        ),
         ("test -w echo --sim --nodes n1,lin-kv", "different names, none of them a client's or a service's"),
         ("test -w echo --sim --nodes n1,n1", "different names"),
         (

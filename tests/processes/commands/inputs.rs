@@ -163,7 +163,7 @@ fn a_plan_with_a_wrong_byte_is_not_skipped() {
     let folder = numbered_folder();
     fs::write(folder.join("plan.json"), r#"{"workload":"echo","time_limit":"1s"}"#).unwrap();
     fs::write(folder.join("a.json"), b"{\"name\":\"caf\xe9\"}").unwrap();
-    let (status, output) = run_in(&folder, "test --sim --plan .", "");
+    let (status, output) = run_in(&folder, "test --sim --plan . --node default", "");
     assert_eq!(status, Some(0), "the file of another program is no plan: {output}");
 
     fs::write(folder.join("a.json"), b"{\"workload\":\"ech\xe9\"}").unwrap();

@@ -36,8 +36,10 @@ for line in sys.stdin:
         if has('throws'):
             try: {}['key']
             except KeyError: traceback.print_exc()
-            if has('fails'): reply.update(type='error', code=13)
+            if has('fails') or (has('fails-once') and body['msg_id'] == 2): reply.update(type='error', code=13)
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+    if body['type'] == 'init': init_ok = dict(src=message['dest'], dest=message['src'], body=reply)
+    elif has('repeats-init'): print(json.dumps(init_ok), flush=True)
 ";
 
 fn prepare() -> Option<PathBuf> {
@@ -186,8 +188,18 @@ fn a_programming_error_fails_again_alone() {
 #[test]
 fn an_exception_that_repeats_alone_needs_no_advice_about_other_tests() {
     let Some(root) = &prepare() else { return };
-    let output = run_in(root, "test --task 1 --time-limit 2 --bin ./node.py -- throws", 2);
+    let output = run_in(root, "test --task 1 --time-limit 2 --bin ./node.py -- throws fails-once", 2);
     assert!(output.matches("runs again alone").count() == 1 && !output.contains("--jobs 1"), "{output}");
+}
+
+#[test]
+fn a_warning_that_would_repeat_starts_no_second_run() {
+    let Some(root) = &prepare() else { return };
+    let output = run_in(root, "test --task 1 --time-limit 1 --bin ./node.py -- throws repeats-init", 0);
+    assert!(
+        output.contains("late response") && output.contains("KeyError") && !output.contains("runs again"),
+        "{output}"
+    );
 }
 
 #[test]

@@ -123,6 +123,8 @@ fn a_number_as_the_only_name_and_an_ignored_plan_get_a_note() {
     assert!(!notes("-w echo --time-limit 1 --nodes 3,4").contains("--node-count"));
 
     fs::write(folder.join("last.json"), r#"{"workload": "echo"}"#).unwrap();
-    assert!(notes("--plan=first.json --plan last.json").contains("--plan first.json is ignored"));
-    assert!(!notes("--plan last.json --plan last.json").contains("is ignored"));
+    assert!(
+        notes("--plan=first.json --plan last.json --node default").contains("--plan first.json is ignored")
+    );
+    assert!(!notes("--plan last.json --plan last.json --node default").contains("is ignored"));
 }

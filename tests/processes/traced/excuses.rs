@@ -30,8 +30,8 @@ for number, line in enumerate(sys.stdin):
     elif kind == 'read' and has('refuses') and me == 'n1':
         reply(message, type='error', code=11)
     elif kind == 'add' and has('handles') and number % 5 == 0:
-        log(TimeoutError('no lock'))
-        reply(message, type='error', code=13)
+        print('the lock is taken', file=sys.stderr)
+        reply(message, type='error', code=11)
     elif kind in ('add', 'read') or body.get('code') == 22:
         for peer in peers * has('greets'): send(peer, type='hello')
         waiting[number] = request
@@ -65,9 +65,9 @@ fn a_partition_does_not_excuse_a_call_that_a_service_ignores() {
 fn an_exception_in_a_handler_is_one_gap() {
     let Some(root) = &prepare() else { return };
     let node = "--bin ./node.py -- greets throws";
-    let output = stdout(root, &format!("test {COUNTER} --seed 1 {node}"), "", 2);
+    let output = stdout(root, &format!("test {COUNTER} --seed 1 {node}"), "", 0);
     assert!(output.contains("exception: on stderr of n"), "{output}");
-    assert_eq!(results(&root.join("store/latest"))["gap_kinds"], json!(["exception"]));
+    assert_eq!(results(&root.join("store/latest"))["gap_kinds"], json!(["unclear-exception"]));
 
     let output = stdout(root, &format!("explore {COUNTER} --nemesis none --seeds 3 {node}"), "--strict", 2);
     assert_eq!(output.matches("KeyError: 'sum'").count(), 1, "{output}");

@@ -226,7 +226,7 @@ fn a_plan_without_operations_verifies_no_node() {
     );
 
     assert_has(
-        &run_in(&root, "test --sim --plan saved/empty.json --json --junit j.xml", 0),
+        &run_in(&root, "test --sim --plan saved/empty.json --node default --json --junit j.xml", 0),
         "not verified: ",
     );
     assert_has(&fs::read_to_string(root.join("j.xml")).unwrap(), "<system-out>not verified: ");
@@ -355,10 +355,10 @@ fn a_damaged_plan_beside_a_plan_json_is_an_error() {
     fs::write(root.join("tsconfig.json"), "// a comment\n{}").unwrap();
     fs::write(root.join("out.json"), r#"{"workload": {"name": "echo"}}"#.repeat(2)).unwrap();
     fs::write(root.join("cut.json"), r#"{"workload": {"name""#).unwrap();
-    run_in(&root, "test --sim --plan plan.json", 0);
+    run_in(&root, "test --sim --plan plan.json --node default", 0);
     let checked = run_in(&root, "check -w echo store/latest/history.jsonl --json", 0);
     fs::write(root.join("check.json"), &checked[checked.find('{').unwrap()..]).unwrap();
-    let output = run_in(&root, "test --sim --plan .", 0);
+    let output = run_in(&root, "test --sim --plan . --node default", 0);
     assert_has(&output, "--plan . skips check.json, cut.json, out.json and tsconfig.json");
 
     let conflict = format!("<<<<<<< HEAD\n{SHORT_PLAN}");

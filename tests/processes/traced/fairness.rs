@@ -204,12 +204,12 @@ fn the_nodes_of_3e_start_at_different_times_also_in_its_plan() {
     let mut plan = latest(root, "plan.json").remove(0);
     assert_eq!(plan["version"], 6);
     fs::write(root.join("a.json"), plan.to_string()).unwrap();
-    run_in(root, "test --plan a.json --sim", 0);
+    run_in(root, "test --plan a.json --sim --node default", 0);
     assert_eq!(starts(), times);
 
     plan.as_object_mut().unwrap().remove("start_spread");
     fs::write(root.join("a.json"), plan.to_string()).unwrap();
-    run_in(root, "test --task 3e --plan a.json --sim", 0);
+    run_in(root, "test --task 3e --plan a.json --sim --node default", 0);
     assert!(starts().last().unwrap() < &10_000);
 }
 

@@ -47,7 +47,7 @@ for line in sys.stdin:
 const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
 const BIN: &str = "--sim --bin ./node.py --";
 const GAP: &str = "never handled: add at n1; the requests";
-const WARNING: &str = "never observed: a handled add at n1; the requests";
+const WARNING: &str = "never observed: a handled add at each node";
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
@@ -62,7 +62,10 @@ fn a_node_that_ignores_a_type_is_a_gap_of_each_command() {
     let test = format!("test {flags} --seed 1");
     for command in [&test, &format!("explore {flags} --nemesis none --seeds 2"), "grade suite.toml"] {
         let output = stdout(root, &format!("{command} {BIN} none"), "", 2);
-        assert!(output.contains(&format!("{GAP} timed out")), "{output}");
+        assert!(
+            output.contains("never handled: ") && output.contains("add at n1; the requests timed out"),
+            "{output}"
+        );
         assert!(!output.contains("Everything looks good"), "{output}");
         stdout(root, &format!("{command} {BIN} ok"), "--strict", 0);
     }
@@ -71,25 +74,24 @@ fn a_node_that_ignores_a_type_is_a_gap_of_each_command() {
 #[test]
 fn one_timeout_is_only_a_warning() {
     let Some(root) = &prepare() else { return };
-    assert_gap(root, &format!("test {COUNTER} --seed 1 {BIN} none"), &format!("{WARNING} timed out"));
+    assert_gap(root, &format!("test {COUNTER} --seed 1 {BIN} none"), WARNING);
 }
 
 #[test]
-fn a_node_that_refuses_each_add_fails_only_a_task() {
+fn a_node_that_keeps_refusing_adds_passes_no_command() {
     let Some(root) = &prepare() else { return };
-    let flags = "-w g-counter --node-count 2 --rate 20 --time-limit 6";
-    stdout(root, &format!("test {flags} --seed 1 {BIN} 11"), "--strict", 0);
-    let task =
-        |seconds| format!("test --task 4 --seed 1 --nemesis none --rate 20 --time-limit {seconds} {BIN}");
-    for code in [11, 14] {
-        let output = stdout(root, &format!("{} {code}", task(6)), "", 1);
-        assert!(output.contains("n1 accepted no add"), "{output}");
+    let flags = "--nemesis none --rate 20 --time-limit";
+    for command in
+        ["test -w g-counter --node-count 2 --seed 1", "test --task 4 --seed 1", "explore --task 4 --seeds 1"]
+    {
+        for code in ["11", "14", "later11", "later0", "later22"] {
+            let output = stdout(root, &format!("{command} {flags} 12 {BIN} {code}"), "", 2);
+            assert!(output.contains("stopped handling: ") && output.contains("add at n1 since "), "{output}");
+        }
     }
 
-    assert!(stdout(root, &format!("{} later11", task(10)), "", 1).contains("n1 accepted no further add"));
-
     // A node need not be ready in a short test.
-    stdout(root, &format!("{} 11", task(3)), "", 0);
+    stdout(root, &format!("test --task 4 --seed 1 {flags} 3 {BIN} 11"), "", 0);
 }
 
 /// Registers or logs at n0. The other nodes respond with error 13. With `locks`, a `cas` that would succeed hangs after 200
@@ -132,12 +134,12 @@ fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
     let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };
     let test = "test -w lin-kv --node-count 2 --concurrency 4n --rate 100 --time-limit 2 --seed 1";
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 0);
-    assert!(output.contains("never observed: a handled write at n1"), "{output}");
+    assert!(output.contains("never observed: a handled write at each node"), "{output}");
 
     // In `kafka`, each node has to serve.
     let test = test.replace("lin-kv", "kafka");
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 2);
-    assert!(output.contains("never handled: send at n1"), "{output}");
+    assert!(output.contains("never handled: ") && output.contains("send at n1"), "{output}");
 }
 
 #[test]
@@ -152,7 +154,12 @@ fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
         fs::write(root.join("a.json"), plan.to_string()).unwrap();
         stdout(root, &format!("test --plan a.json {BIN} {code}"), "--strict", status)
     };
-    for (code, gap) in [("10", GAP), ("12", GAP), ("13", WARNING)] {
+    for (code, gap) in [
+        ("10", GAP),
+        ("12", GAP),
+        ("13", "failed request: add at n1"),
+        ("0", "no handled add at n1; the requests"),
+    ] {
         assert!(run(&[], code, 2).contains(&format!("{gap} got error {code}")));
     }
     run(&[], "11", 0);
@@ -205,7 +212,7 @@ fn one_test_or_shard_that_handles_a_type_is_enough() {
     }
 
     write_suite(root, &format!("seeds = 2\ntest = '{COUNTER} --concurrency 3n'"));
-    assert!(run("grade suite.toml", 1, 2).contains("stopped handling: in seed 1, add at n1 since "));
+    assert!(run("grade suite.toml", 1, 2).contains("never handled: add at n1;"));
 }
 
 #[test]
@@ -221,7 +228,7 @@ fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
     fs::write(root.join("starts.txt"), "\n\n").unwrap();
 
     let output = stdout(root, &format!("grade suite.toml {BIN} ok starts"), "--strict", 2);
-    assert!(output.contains("a handled add at n0 and n1"), "{output}");
+    assert!(output.contains(WARNING), "{output}");
     assert!(output.ends_with("1 of 1 passed; not verified: 1 task\n"), "{output}");
 }
 

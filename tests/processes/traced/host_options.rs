@@ -111,7 +111,7 @@ fn isolation_needs_a_program_in_virtual_time() {
         ("explore -w echo --isolate --real-time --bin ./node.py", "needs virtual time"),
         ("explore -w echo --isolate --rate max --bin ./node.py", "needs virtual time"),
         ("test --isolate --sim", "test a program with --bin"),
-        ("explore --plan plan.json", "test a program with --bin"),
+        ("explore --plan plan.json --node default", "test a program with --bin"),
     ] {
         let output = run_in(&folder, words, 254);
         assert!(output.contains(error), "{words}: {output}");

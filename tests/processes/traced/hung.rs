@@ -53,7 +53,9 @@ fn a_node_that_loses_each_race_for_a_key_has_not_stopped() {
     let root = &numbered_folder();
     let test = "test -w queue --sim --latency 100 --concurrency 18 --rate 30 --time-limit 20 --seed 1";
     let with_earlier_timeouts = test.replace("--time-limit 20", "--time-limit 30 --node-count 3");
-    for command in [test, &with_earlier_timeouts, "explore -w queue --first-seed 53 --seeds 1"] {
+    let slow_calls = "test -w g-counter --node g-counter-over-seq-kv --sim --seed 3 --rate 50 --concurrency 4n --time-limit 40 \
+                      --nemesis partition --latency 400";
+    for command in [test, &with_earlier_timeouts, slow_calls, "explore -w queue --first-seed 53 --seeds 1"] {
         assert!(!stdout(root, command, "", 0).contains("stopped handling"));
     }
 }
@@ -115,12 +117,12 @@ fn a_search_lists_an_invented_value_of_isolated_nodes_as_such() {
 }
 
 #[test]
-fn only_a_failed_call_excuses_an_exception_that_is_no_programming_error() {
+fn a_failed_call_excuses_an_exception_of_any_type() {
     let Some(root) = &prepare() else { return };
     for (fault, exception, status) in [
         ("", "value", 2),
         ("--fault partition_n0|n1_at_0s", "value", 0),
-        ("--fault partition_n0|n1_at_0s", "name", 2),
+        ("--fault partition_n0|n1_at_0s", "name", 0),
     ] {
         let test =
             format!("test -w echo --node-count 2 --time-limit 1 --seed 1 {fault} {NODE} throws {exception}");

@@ -305,7 +305,7 @@ fn a_short_plan_without_a_wrong_result_is_valid() {
         ("g-counter", &[]),
     ] {
         project.write_plan(workload, "", operations);
-        project.test("--sim --plan plan.json", 0);
+        project.test("--sim --plan plan.json --node default", 0);
         project.test("--sim --plan store/latest", 0);
     }
 }
@@ -317,7 +317,7 @@ fn a_long_plan_needs_successes_unless_a_search_wrote_it() {
         let mut rows = vec![WRITE; operations - 1];
         rows.push(FAILING_CAS);
         project.write_plan("lin-kv", members, &rows);
-        project.test("--sim --plan plan.json", status);
+        project.test("--sim --plan plan.json --node default", status);
     }
 }
 
@@ -352,7 +352,8 @@ fn the_program_of_a_report_is_named_but_not_started() {
     assert!(!project.0.join("started").exists());
 
     fs::copy(project.0.join("store/latest/plan.json"), project.0.join("copy.json")).unwrap();
-    assert!(project.test("--sim --plan copy.json", 0).contains("use --bin to test yours"));
+    assert!(project.test("--sim --plan copy.json", 254).contains("--bin is missing"));
+    assert!(project.test("--sim --plan copy.json --node default", 0).contains("messenger's own node"));
     assert!(project.test("--sim --plan store", 254).contains("the folder has no plan.json"));
 }
 

@@ -39,8 +39,7 @@ use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::decision::{Decision, decide};
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::gap_kind::{GapKind, Place};
-use crate::workbench::verdict::handling::Handling;
+use crate::workbench::verdict::gap_kind::Place;
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::verdict::note::Topic;
 use crate::workbench::world::origin::Extent;
@@ -393,12 +392,12 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(self.args.graded_gap.clone().unwrap_or_default());
             outcome.gaps.extend(job.gaps_of_run(&world));
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
-            let mut shown = Combined::of_test(&world, &plan);
+            let mut shown = Combined::of_test(&world, &results, &plan);
             if job.short_limit_of(seed).is_some() {
                 // A short test can show an effect, but need not.
                 shown.unobserved.clear();
             }
-            self.combine(job, shown, replay, &mut outcome);
+            self.combine(job, shown, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
             if job.is_intended_task() {
                 outcome.lines.hide_choices_of_task();
@@ -423,10 +422,7 @@ impl<'a> Runner<'a> {
 
         // Each file is written, also after an error in an earlier one. The first error counts.
         let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
-        // A grade can still fail for the requests that this test has not handled.
-        let is_suspect =
-            outcome.shown.as_ref().is_some_and(|shown| shown.handling.gaps().iter().any(Gap::blocks_pass));
-        let written = recorded.and(if has_only_plan && outcome.is_passed() && !is_suspect {
+        let written = recorded.and(if has_only_plan && outcome.is_passed() {
             report.write_short(&folder, &outcome, &self.command_for_full_report(job, &folder))
         } else {
             let rest = if has_only_plan { report::write_history_and_events(&world, &folder) } else { Ok(()) };
@@ -455,25 +451,11 @@ impl<'a> Runner<'a> {
     }
 
     /// Adds the gaps that only all tests of a job can show to the test that has just passed.
-    fn combine(
-        &mut self,
-        job: &Job<'_>,
-        mut shown: Combined,
-        replay: Option<&Replay>,
-        outcome: &mut Outcome,
-    ) {
-        shown.handling.add(replay.map_or(Handling::NONE, |replay| replay.handling.clone()));
-        if job.task.is_none() {
-            // Without a task, each test has the gaps of its own requests.
-            self.so_far.combined.handling = Handling::NONE;
-            outcome.gaps.extend(shown.handling.gaps());
-        }
+    fn combine(&mut self, job: &Job<'_>, shown: Combined, outcome: &mut Outcome) {
         self.so_far.combined.add(shown);
         if self.ended_tests() == job.count() {
             let combined = mem::take(&mut self.so_far.combined);
             combined.update(&mut outcome.gaps);
-            // Another test of the grade can show that the nodes handle these requests.
-            outcome.gaps.retain(|gap| self.args.graded.is_none() || gap.kind() != GapKind::Unhandled);
             outcome.shown = self.args.graded.is_some().then_some(combined);
         }
     }

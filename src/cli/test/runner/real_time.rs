@@ -14,7 +14,7 @@ use crate::cli::print::terminal::{print_note, verdict_status};
 use crate::cli::store::FIRST_RUN;
 use crate::cli::test::first_exception;
 use crate::cli::test::in_order::{Order, run_in_order};
-use crate::cli::test::interference::Disturbed;
+use crate::cli::test::interference::{self, Disturbed};
 use crate::cli::test::pending::{Judged, PendingTest};
 use crate::cli::test::progress::{Overview, Progress};
 use crate::workbench::checker::Verdict;
@@ -23,7 +23,6 @@ use crate::workbench::driver::subject::Subject;
 use crate::workbench::interrupt;
 use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::world::plan::Plan;
 
@@ -177,9 +176,9 @@ impl Runner<'_> {
                 let report = judged.report(&description);
                 let task = test.job.task.as_ref().map(|exercise| &exercise.task);
                 let is_first = !self.so_far.disturbed.contains_key(&test.plan.settings.seed);
-                let late = Gap::of_late_response(&judged.world)
+                let warning = interference::warning_of_load(judged)
                     .filter(|gap| is_first && !self.so_far.printed_gaps.contains(gap));
-                let Some(disturbed) = Disturbed::of(judged, &report, task, late) else {
+                let Some(disturbed) = Disturbed::of(judged, &report, task, warning) else {
                     return Ok(None);
                 };
                 report.write(&test.folder)?;

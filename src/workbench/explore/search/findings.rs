@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::failures::Failures;
-use super::recovery::SlowSeeds;
 use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
 use crate::workbench::verdict::combined::{Combined, add_counts};
@@ -64,8 +64,9 @@ pub(crate) struct Findings {
     /// The virtual time of all tests.
     #[serde(skip)]
     pub(crate) simulated: Duration,
+    /// The number of seeds that passed only with the long recovery.
     #[serde(skip)]
-    pub(crate) slow: SlowSeeds,
+    pub(crate) slow_seeds: usize,
     /// The number of seeds that had the start seed of their group.
     #[serde(skip)]
     pub(crate) shared_starts: u64,
@@ -130,6 +131,12 @@ impl Findings {
         for (text, &occurred) in &tried.sometimes {
             self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
         }
+    }
+
+    /// Adds the warning for a seed that has passed only with a long recovery.
+    pub(super) fn add_slow_seed(&mut self, settings: &Settings) {
+        self.slow_seeds += 1;
+        self.gaps.add(Gap::of_slow_recovery(settings.seed, settings.recovery));
     }
 
     /// Adds the checked responses and the unsent requests of a workload program.

@@ -6,13 +6,13 @@ use super::runner::{ProcessOutput, Run, Runner, Start};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::network::Latency;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::explore::rotation::{Behaviour, Peers};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
-use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::workload::properties;
 use crate::workbench::world::World;
@@ -74,20 +74,25 @@ pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<R
     let results = Results::of(&world);
     let is_fault = |reason: &Reason| match reason {
         Reason::Anomaly => !results.lacks_values(&world),
+        Reason::Unsupported(_) => !world.workload().may_need_a_leader(),
         reason => matches!(reason, Reason::Ended(Verdict::Invalid) | Reason::ProtocolError),
     };
-    let is_certain =
-        |gap: &Gap| matches!(gap.kind(), GapKind::Exception | GapKind::WrongRefusal | GapKind::FailedRun);
-    let has_unhandled_type =
-        || !world.workload().may_need_a_leader() && Handling::of(&world).gaps().iter().any(Gap::blocks_pass);
-    let has_failed =
-        results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain) || has_unhandled_type();
+    let is_certain = |gap: &Gap| match gap.kind() {
+        GapKind::Stopped => !world.workload().may_need_a_leader(),
+        kind => matches!(kind, GapKind::FailedRequest | GapKind::WrongRefusal | GapKind::FailedRun),
+    };
+    let has_failed = results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain);
     has_failed.then(|| Run::new(world, results, output))
 }
 
 /// Returns the gap of a search in which only a test before the first seed has failed.
 pub(super) fn gap(Run { results, .. }: &Run, report: Option<&str>) -> Gap {
-    let reason = results.gaps.first().map(Gap::to_string).or_else(|| results.explain().into_iter().next());
+    let reason = results
+        .gaps
+        .iter()
+        .find(|gap| gap.blocks_pass())
+        .map(Gap::to_string)
+        .or_else(|| results.explain().into_iter().next());
     let report = report.map(|page| format!("; report: {page}")).unwrap_or_default();
     let text = format!(
         "in the test before the first seed, {}{report}; look for a file that only the first start of a node lacks, or \
@@ -127,6 +132,7 @@ pub(super) fn without_faults(driver: Driver, fixed: &Settings) -> Settings {
         time_limit,
         recovery,
         seed: PREPARATION_SEED,
+        latency: Latency::NONE,
         topology: fixed.topology,
         key_count: fixed.key_count,
         max_txn_length: fixed.max_txn_length,

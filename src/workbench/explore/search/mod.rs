@@ -36,8 +36,8 @@ pub(crate) use self::coverage::{Coverage, IdleNetwork};
 pub(crate) use self::failures::{DIFFERENCE, FailureGroup, Failures};
 pub(crate) use self::findings::{Findings, Sometimes};
 pub(crate) use self::first_run::{DataFolder, FirstRun, PREPARATION_SEED, observe};
+pub(crate) use self::recovery::LONG_RECOVERY;
 use self::recovery::run_with_long_recovery;
-pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Reduction, ReductionLimits, Unconfirmed, reduce};
 pub(crate) use self::references::References;
 pub(crate) use self::replay::{NOT_REPEATED, Replay};
@@ -247,11 +247,12 @@ impl<'a, O: Observer> Search<'a, O> {
         }
 
         if let Some(recovered) = recovered {
-            self.state().findings.slow.add(run.world.settings());
+            self.state().findings.add_slow_seed(run.world.settings());
             run = recovered;
         }
-        // Only the journal shows that a node contends for a key, and has not stopped.
-        if run.results.gaps.iter().any(|gap| gap.kind() == GapKind::Stopped) {
+        // Only the journal shows the failed calls of a request.
+        if run.results.gaps.iter().any(|gap| matches!(gap.kind(), GapKind::Stopped | GapKind::UnclearFailure))
+        {
             let settings = run.world.settings().clone();
             run = self.runner.simulate_for_report(Plan { settings, ..plan.clone() }).unwrap_or(run);
         }
@@ -325,7 +326,7 @@ impl<'a, O: Observer> Search<'a, O> {
             is_new_unknown || !gaps.is_empty() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
-        let shown = Combined::of_test(&run.world, plan);
+        let shown = Combined::of_test(&run.world, &run.results, plan);
 
         let mut state = self.state();
         let is_endless = gaps.iter().any(|gap| gap.kind() == GapKind::Endless);

@@ -3,7 +3,6 @@
 use super::runner::{Run, Runner};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
-use crate::workbench::environment::settings::Settings;
 use crate::workbench::world::plan::Plan;
 
 pub(crate) const LONG_RECOVERY: Duration = Duration::from_secs(120);
@@ -37,19 +36,4 @@ pub(super) fn run_with_long_recovery(
     let is_slow = long.results.verdict != Verdict::Invalid
         && run(world.settings().recovery)?.results.verdict == Verdict::Invalid;
     is_slow.then_some(long)
-}
-
-/// The seeds that passed only with the long recovery.
-#[derive(Clone, Default)]
-pub(crate) struct SlowSeeds {
-    pub(crate) count: usize,
-    /// One of the seeds, and the recovery that was too short for it.
-    pub(crate) example: Option<(u64, Duration)>,
-}
-
-impl SlowSeeds {
-    pub(super) fn add(&mut self, settings: &Settings) {
-        self.count += 1;
-        self.example.get_or_insert((settings.seed, settings.recovery));
-    }
 }

@@ -12,7 +12,6 @@ use crate::workbench::text::format::counted;
 use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
-use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::seed_counts::SeedCounts;
@@ -30,8 +29,6 @@ pub(crate) struct Replay {
     /// The first seed that the checker could not decide.
     undecided: Option<u64>,
     seed_counts: SeedCounts,
-    /// The requests of all seeds.
-    pub(crate) handling: Handling,
 }
 
 /// The result of a seed. The first seed of the first rank stands for all.
@@ -40,6 +37,8 @@ enum Rank {
     Failed,
     /// A node has reached a limit of the test, or has refused a request wrongly. No other seed excuses that.
     Suspect,
+    /// Valid with a warning about what a node did.
+    Warned,
     Passed,
     /// Valid with a gap, such as a fault without an effect.
     Weak,
@@ -69,13 +68,12 @@ impl Replay {
             unknown: 0,
             undecided: None,
             seed_counts,
-            handling: Handling::NONE,
         });
         let fails = |seeded: &Plan| {
             let offset = seeded.settings.seed.wrapping_sub(plan.settings.seed);
             show(format!("seed {} of {}", offset + 1, seed_counts.needed));
             let run = run_and_judge(runner, seeded);
-            let (rank, handling) = (Rank::of(&run, seeded), Handling::of(&run.world));
+            let rank = Rank::of(&run, seeded);
 
             let mut replay = replay.lock().expect("no thread panicked");
             replay.shown = replay.shown.min((rank, offset));
@@ -84,7 +82,6 @@ impl Replay {
             if run.results.reasons == [Reason::Undecided] {
                 replay.undecided = replay.undecided.into_iter().chain([seeded.settings.seed]).min();
             }
-            replay.handling.add(handling);
             rank == Rank::Failed
         };
         if !fails(&quiet) {
@@ -104,7 +101,6 @@ impl Replay {
         unknown: 0,
         undecided: None,
         seed_counts: SeedCounts { needed: 1, tried: 0, failed: 0 },
-        handling: Handling::NONE,
     };
 
     /// Returns the plan with the seed that stands for all.
@@ -145,9 +141,10 @@ impl Rank {
         match results.verdict {
             Verdict::Invalid => Self::Failed,
             _ if world.settings().recovery != plan.settings.recovery => Self::Undecided,
-            _ if results.failure.is_some() || !results.gaps.is_empty() => Self::Suspect,
+            _ if results.failure.is_some() || results.gaps.iter().any(Gap::blocks_pass) => Self::Suspect,
+            Verdict::Valid if results.gaps.iter().any(Gap::needs_one_test) => Self::Warned,
             Verdict::Unknown => Self::Undecided,
-            Verdict::Valid if gap_of_run(world, plan).is_some() => Self::Weak,
+            Verdict::Valid if !results.gaps.is_empty() || gap_of_run(world, plan).is_some() => Self::Weak,
             Verdict::Valid => Self::Passed,
         }
     }

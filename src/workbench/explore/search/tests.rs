@@ -145,7 +145,7 @@ fn a_shard_runs_its_own_seeds_and_a_correct_node_gets_no_report() {
     let searched = run_search(&nodes(|_| AT_ONCE), &seeds(&[]), options);
     assert_eq!(searched.ended, [11, 14, 17, 20]);
     assert!(searched.found.is_empty() && searched.reported.is_empty());
-    assert_eq!((searched.findings.verdict(), searched.findings.slow.count), (Verdict::Valid, 0));
+    assert_eq!((searched.findings.verdict(), searched.findings.slow_seeds), (Verdict::Valid, 0));
 }
 
 #[test]
@@ -178,8 +178,9 @@ fn a_search_that_keeps_going_counts_all_failures_and_limits_their_reports() {
 fn nodes_that_are_only_slow_pass_and_are_counted() {
     let searched = run_search(&nodes(|_| SLOWLY), &seeds(&[]), OPTIONS);
     assert_eq!(searched.findings.verdict(), Verdict::Valid);
-    assert_eq!(searched.findings.slow.count, 4);
-    assert_eq!(searched.findings.slow.example, Some((0, Settings::default().recovery)));
+    assert_eq!(searched.findings.slow_seeds, 4);
+    let stored = serde_json::to_value(&searched.findings).unwrap();
+    assert!(stored["gap_kinds"].as_array().unwrap().contains(&"slow-recovery".into()), "{stored}");
 }
 
 #[test]
@@ -187,7 +188,7 @@ fn a_failure_that_does_not_repeat_is_not_taken_for_slowness() {
     let runs = AtomicU64::new(0);
     let subject = nodes(move |_| if runs.fetch_add(1, Ordering::Relaxed) == 0 { NEVER } else { AT_ONCE });
     let findings = run_search(&subject, &seeds(&[]), OPTIONS).findings;
-    assert_eq!((findings.failures.count(), findings.slow.count), (1, 0));
+    assert_eq!((findings.failures.count(), findings.slow_seeds), (1, 0));
 }
 
 #[test]

@@ -240,6 +240,7 @@ fn cause(results: &Results) -> String {
         Some(Reason::RealTime) => "wait in real time".to_owned(),
         Some(Reason::BusyMachine) => "busy machine".to_owned(),
         Some(Reason::EarlierFile(_)) => "earlier file".to_owned(),
+        Some(Reason::Gap(_)) => "gap".to_owned(),
         Some(Reason::PowerLossNotApplied) => "power loss not applied".to_owned(),
         // A test with one of these is not unknown.
         Some(

@@ -13,6 +13,9 @@ use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
 use crate::workbench::trace::pairing::{CallKey, Envelope, Pair, pair};
 use crate::workbench::world::World;
 
+/// Returns the index of a journal, which only the first call builds.
+pub(super) type LazyIndex<'a> = &'a dyn Fn() -> &'a CallIndex;
+
 /// See the [module](self).
 #[derive(Debug)]
 pub(crate) struct CallIndex {

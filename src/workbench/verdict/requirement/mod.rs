@@ -4,8 +4,6 @@
 //! tolerates stale responses, because the exercises allow them. So it needs many cases, and a short test meets it.
 
 mod commits;
-#[cfg(unix)]
-mod refusals;
 #[cfg(test)]
 mod tests;
 mod violation;
@@ -21,6 +19,27 @@ use crate::workbench::world::World;
 
 /// Minimum requests that have to fail, or to miss a commit. Fewer can do so by chance.
 const REQUESTS_MIN: usize = 10;
+
+/// Returns the first violation among all `cases`, or else among those of one node. Other nodes must not outvote that one.
+///
+/// `judge` also gets the node.
+fn of_all_or_one_node<T: Copy>(
+    cases: &[T],
+    node_of: impl Fn(&T) -> usize,
+    judge: impl Fn(&[T], Option<usize>) -> Option<Violation>,
+) -> Option<Violation> {
+    judge(cases, None).or_else(|| {
+        let mut by_node = cases.to_vec();
+        by_node.sort_by_key(&node_of);
+        let mut groups = by_node.chunk_by(|one, other| node_of(one) == node_of(other));
+        groups.find_map(|cases| judge(cases, Some(node_of(&cases[0]))))
+    })
+}
+
+/// ` at n1`, or nothing for all nodes.
+fn at_node(node: Option<usize>) -> String {
+    node.map(|node| format!(" at n{node}")).unwrap_or_default()
+}
 
 /// A completed test.
 #[derive(Clone, Copy)]
@@ -62,9 +81,7 @@ pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(
 pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
     let faults = spans(world.faults());
     let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
-    test.unmet(requirements)
-        .map(|(_, violation)| violation.sentence)
-        .or_else(|| refusals::of_each_request(world, names))
+    test.unmet(requirements).map(|(_, violation)| violation.sentence)
 }
 
 fn spans(faults: &[Window]) -> Spans {

@@ -1,5 +1,5 @@
 use super::Requirement::{ReplicatesWrites, StoresCommits, StoresWrites};
-use super::writes::KEYS_MIN;
+use super::writes::{KEYS_MIN, KEYS_OF_DIRECTION_MIN};
 use super::*;
 use crate::json::parser::Parser;
 use crate::time::Instant;
@@ -105,6 +105,29 @@ fn some_read_has_to_show_a_write_of_another_node() {
     history.insert(1, Invocation { node: 1, ..txn("r", &["1"]) });
     assert_eq!(judge(ReplicatesWrites, history), "");
     assert_eq!(judge(ReplicatesWrites, final_reads(0, &["2"; KEYS_MIN])), "");
+}
+
+#[test]
+fn one_direction_is_not_enough() {
+    let of_n1 = Invocation { node: 1, ..ok("txn", r#"[["w",99,1]]"#) };
+    let one_direction = [of_n1, ok("txn", r#"[["r",99,1]]"#)];
+    let judge_keys =
+        |keys| judge(ReplicatesWrites, [&one_direction, &final_reads(1, &vec!["null"; keys])[..]].concat());
+    assert_eq!(judge_keys(KEYS_OF_DIRECTION_MIN - 1), "");
+    assert!(judge_keys(KEYS_OF_DIRECTION_MIN).contains("no read at n1 returned a write of n0"));
+}
+
+#[test]
+fn other_nodes_do_not_outvote_one_that_stores_nothing() {
+    let at_n1 =
+        |history: Vec<Invocation>| history.into_iter().map(|one| Invocation { node: 1, process: 1, ..one });
+    let commits = |committed| [vec![commit(4)], lists(committed, REQUESTS_MIN)].concat();
+    let history = commits(r#"{"k":4}"#).into_iter().chain(at_n1(commits("{}")));
+    assert!(judge(StoresCommits, history).starts_with("commits are not stored at n1: "));
+
+    let history =
+        final_reads(0, &["2"; KEYS_MIN]).into_iter().chain(at_n1(final_reads(0, &["null"; KEYS_MIN])));
+    assert!(judge(StoresWrites, history).starts_with("writes are not stored at n1: "));
 }
 
 #[test]

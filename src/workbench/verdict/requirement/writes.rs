@@ -1,11 +1,11 @@
 //! `stores-writes`: most final reads show the last write that their node acknowledged, or a write that can be newer.
 //!
-//! `replicates-writes`: some read shows a write of another node.
+//! `replicates-writes`: for each pair of nodes, some read at one shows a write of the other.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::violation::Violation;
-use super::{Observed, REQUESTS_MIN};
+use super::{Observed, REQUESTS_MIN, at_node, of_all_or_one_node};
 use crate::time::Duration;
 use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
@@ -14,6 +14,9 @@ use crate::workbench::verdict::spans::Spans;
 
 /// Minimum keys that have to miss a write. Many reads of one key can have a single cause.
 pub(super) const KEYS_MIN: usize = 5;
+
+/// The same for one direction between two nodes. The receiver can keep its own write of a key.
+pub(super) const KEYS_OF_DIRECTION_MIN: usize = 20;
 
 /// Time without faults in which a node has to replicate a write.
 const REPLICATION_TIME: Duration = Duration::from_secs(1);
@@ -28,6 +31,7 @@ struct Write<'a> {
 type Writes<'a> = HashMap<i64, Vec<Write<'a>>>;
 
 /// A final read of a key, and the write that it should show.
+#[derive(Clone, Copy)]
 struct FinalRead<'a> {
     key: i64,
     value: Option<i64>,
@@ -52,42 +56,58 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
 
     let reads =
         final_reads(test.history, &writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
-    let missed: Vec<_> = reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
-    if 2 * missed.len() <= reads.len() || (test.is_drawn && !has_enough_keys(missed.iter().copied())) {
-        return None;
-    }
-
-    let sentence = format!(
-        "writes are not stored: {} of {} final reads miss the last write of their node; {}",
-        missed.len(),
-        reads.len(),
-        missed[0].describe(test),
-    );
-    Some(missed[0].violation(sentence, test))
+    of_all_or_one_node(
+        &reads,
+        |read| read.transaction.node,
+        |reads, node| {
+            let missed: Vec<_> =
+                reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
+            let needs_keys = test.is_drawn || node.is_some();
+            if 2 * missed.len() <= reads.len()
+                || (needs_keys && count_keys(missed.iter().copied()) < KEYS_MIN)
+            {
+                return None;
+            }
+            let sentence = format!(
+                "writes are not stored{}: {} of {} final reads miss the last write of their node; {}",
+                at_node(node),
+                missed.len(),
+                reads.len(),
+                missed[0].describe(test),
+            );
+            Some(missed[0].violation(sentence, test))
+        },
+    )
 }
 
 pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
-    if test.history.iter().any(|transaction| reads_from_another_node(transaction, &writes)) {
-        return None;
-    }
+    let directions = directions(test.history, &writes);
 
     // A node that has missed one write of a key can take a later write for an older one.
     let reads = final_reads(test.history, &writes, |writes, read| {
         let last = writes.last().filter(|last| last.transaction.node != read.node)?;
         writes.iter().all(|write| write.can_replicate(test.faults)).then_some(last)
     });
-    has_enough_keys(reads.iter()).then(|| {
-        let sentence = format!(
-            "writes are not replicated: no read returned a write of another node; {}",
-            reads[0].describe(test)
-        );
-        reads[0].violation(sentence, test)
-    })
+    let violation = |first: &FinalRead<'_>, finding: &str| {
+        first.violation(format!("writes are not replicated: {finding}; {}", first.describe(test)), test)
+    };
+    if directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
+        return Some(violation(&reads[0], "no read returned a write of another node"));
+    }
+
+    let mut by_direction = BTreeMap::<_, Vec<_>>::new();
+    for read in reads {
+        by_direction.entry((read.last.transaction.node, read.transaction.node)).or_default().push(read);
+    }
+    let ((source, reader), reads) = by_direction.iter().find(|(direction, reads)| {
+        !directions.contains(direction) && count_keys(*reads) >= KEYS_OF_DIRECTION_MIN
+    })?;
+    Some(violation(&reads[0], &format!("no read at n{reader} returned a write of n{source}")))
 }
 
-fn has_enough_keys<'a>(reads: impl Iterator<Item = &'a FinalRead<'a>>) -> bool {
-    reads.map(|read| read.key).collect::<HashSet<_>>().len() >= KEYS_MIN
+fn count_keys<'a>(reads: impl IntoIterator<Item = &'a FinalRead<'a>>) -> usize {
+    reads.into_iter().map(|read| read.key).collect::<HashSet<_>>().len()
 }
 
 fn writes(history: &[Invocation]) -> Writes<'_> {
@@ -100,12 +120,17 @@ fn writes(history: &[Invocation]) -> Writes<'_> {
     writes
 }
 
-fn reads_from_another_node(transaction: &Invocation, writes: &Writes<'_>) -> bool {
-    let mut reads = transaction.answer().into_iter().flat_map(|result| micro_ops(result, "r"));
-    reads.any(|(key, value)| {
-        let mut writes = writes.get(&key).into_iter().flatten();
-        writes.any(|write| Some(write.value) == value && write.transaction.node != transaction.node)
-    })
+/// Returns each node that wrote a value, with each other node that read it.
+fn directions(history: &[Invocation], writes: &Writes<'_>) -> HashSet<(usize, usize)> {
+    let mut directions = HashSet::new();
+    for transaction in history {
+        for (key, value) in transaction.answer().into_iter().flat_map(|result| micro_ops(result, "r")) {
+            let shown = writes.get(&key).into_iter().flatten().filter(|write| Some(write.value) == value);
+            directions.extend(shown.map(|write| (write.transaction.node, transaction.node)));
+        }
+    }
+    directions.retain(|(writer, reader)| writer != reader);
+    directions
 }
 
 /// Returns the final reads for which `expected` selects one of the writes of their key.

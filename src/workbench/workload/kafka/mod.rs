@@ -70,6 +70,7 @@ impl Workload for Kafka {
             order: Order::Ignored,
             copies_results: true,
             needs_each_node: true,
+            never_refused: &["send", "poll", "commit_offsets", "list_committed_offsets"],
             ..Properties::default()
         }
     }

@@ -74,6 +74,7 @@ impl Workload for LinKv {
         Properties {
             is_in_maelstrom: true,
             keeps_client_after: &["read", "write", "cas"],
+            never_refused: &["write"],
             form: Form::Registers,
             initial: Some(Initial::Register),
             ..Properties::default()

@@ -9,22 +9,14 @@ use crate::workbench::history::interval::Interval;
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(crate) struct RequestsByType {
-    /// Has an entry for each node and type that has got a response, in time or not.
-    responses: BTreeMap<(usize, &'static str), Responses>,
-    /// The requests that were not handled, unless their node had handled their type before.
+    /// Has an entry for each node and type that is [handled](RequestEnd::is_handled): the start of its latest success.
+    handled: BTreeMap<(usize, &'static str), Option<Instant>>,
+    /// The requests that have not succeeded, in the order of their ends.
     pub(crate) failed: Vec<EndedRequest>,
-    /// The requests that have timed out and got no late response, by their client and `msg_id`.
-    hung: BTreeMap<(usize, u64), EndedRequest>,
-}
-
-#[derive(Debug, Default)]
-struct Responses {
-    /// Whether a request has succeeded or was refused.
-    has_handled: bool,
-    /// The start of the latest request with a response, or the time of a late response: further requests can wait behind it.
-    latest: Instant,
-    /// The same without the [refusals](RequestEnd::is_refusal_by_state) that can precede the work of a handler.
-    latest_other: Instant,
+    /// The index in `failed` of each request without a response, by its client and `msg_id`.
+    hung: BTreeMap<(usize, u64), usize>,
+    /// For each node and type, the time from the start of its request to the latest late response.
+    late: BTreeMap<(usize, &'static str), Interval>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -43,61 +35,56 @@ pub(crate) enum RequestEnd {
     Success,
     Error(ErrorCode),
     Timeout,
+    /// The response has followed the timeout.
+    Late,
 }
 
 impl RequestsByType {
     pub(super) fn add(&mut self, request: EndedRequest, client: usize, msg_id: u64) {
-        if request.end == RequestEnd::Timeout {
-            self.hung.insert((client, msg_id), request);
-        } else {
-            self.note_response(&request, request.interval.invoked).has_handled |= request.end.is_handled();
+        let has_succeeded = request.end == RequestEnd::Success;
+        if request.end.is_handled() {
+            let latest = self.handled.entry((request.node, request.kind)).or_default();
+            *latest = (*latest).max(has_succeeded.then_some(request.interval.invoked));
         }
-        if !request.end.is_handled() && !self.has_handled(request.node, request.kind) {
+        if request.end == RequestEnd::Timeout {
+            self.hung.insert((client, msg_id), self.failed.len());
+        }
+        if !has_succeeded {
             self.failed.push(request);
         }
     }
 
     /// Notes a response that no client waits for. If its request has timed out, the node was only slow.
     pub(super) fn note_late_response(&mut self, client: usize, msg_id: u64, now: Instant) {
-        if let Some(request) = self.hung.remove(&(client, msg_id)) {
-            self.note_response(&request, now);
+        if let Some(index) = self.hung.remove(&(client, msg_id)) {
+            let request = &mut self.failed[index];
+            request.end = RequestEnd::Late;
+            self.late.insert((request.node, request.kind), Interval { completed: now, ..request.interval });
         }
-    }
-
-    fn note_response(&mut self, request: &EndedRequest, at: Instant) -> &mut Responses {
-        let responses = self.responses.entry((request.node, request.kind)).or_default();
-        responses.latest = responses.latest.max(at);
-        if !request.end.is_refusal_by_state() {
-            responses.latest_other = responses.latest_other.max(at);
-        }
-        responses
     }
 
     /// Whether a request of this type has succeeded at a node, or was refused by it.
     pub(crate) fn has_handled(&self, node: usize, kind: &'static str) -> bool {
-        self.responses.get(&(node, kind)).is_some_and(|responses| responses.has_handled)
+        self.handled.contains_key(&(node, kind))
     }
 
-    /// Returns each node and type that [`has_handled`](Self::has_handled) is true for.
-    pub(crate) fn handled(&self) -> impl Iterator<Item = (usize, &'static str)> {
-        self.responses.iter().filter(|(_, responses)| responses.has_handled).map(|(&key, _)| key)
+    /// Returns the types that a node [has handled](Self::has_handled).
+    pub(crate) fn handled_at(&self, node: usize) -> impl Iterator<Item = &'static str> {
+        self.handled.keys().filter(move |(other, _)| *other == node).map(|&(_, kind)| kind)
     }
 
-    /// Returns the requests that never got a response, in any order.
-    pub(crate) fn hung(&self) -> impl Iterator<Item = &EndedRequest> {
-        self.hung.values()
+    /// The start of the latest request that has succeeded, among those with the node and type of this one.
+    pub(crate) fn latest_success(&self, request: &EndedRequest) -> Option<Instant> {
+        *self.handled.get(&(request.node, request.kind))?
     }
 
-    /// Whether the node of a request has responded to a later request of the same type, or late to any.
-    pub(crate) fn has_later_response(&self, request: &EndedRequest) -> bool {
-        let responses = self.responses.get(&(request.node, request.kind));
-        responses.is_some_and(|responses| responses.latest > request.interval.invoked)
-    }
-
-    /// Whether all such responses, if there are any, are refusals because of the state of the tested object.
-    pub(crate) fn has_only_later_refusals(&self, request: &EndedRequest) -> bool {
-        let responses = self.responses.get(&(request.node, request.kind));
-        responses.is_none_or(|responses| responses.latest_other <= request.interval.invoked)
+    /// Whether the node of a request has since responded late to its type, or to an earlier request that it can wait behind.
+    pub(crate) fn precedes_late_response(&self, request: &EndedRequest) -> bool {
+        let invoked = request.interval.invoked;
+        let mut of_node = self.late.range((request.node, "")..(request.node + 1, ""));
+        of_node.any(|(&(_, kind), late)| {
+            invoked < late.completed && (kind == request.kind || late.invoked <= invoked)
+        })
     }
 }
 
@@ -114,21 +101,8 @@ impl RequestEnd {
         !matches!(
             self,
             Self::Timeout
+                | Self::Late
                 | Self::Error(Code::TIMEOUT | Code::NOT_SUPPORTED | Code::MALFORMED_REQUEST | Code::CRASH)
-        )
-    }
-
-    const fn is_refusal_by_state(self) -> bool {
-        use ErrorCode as Code;
-        matches!(
-            self,
-            Self::Error(
-                Code::ABORT
-                    | Code::KEY_DOES_NOT_EXIST
-                    | Code::KEY_ALREADY_EXISTS
-                    | Code::PRECONDITION_FAILED
-                    | Code::TXN_CONFLICT
-            )
         )
     }
 }

@@ -21,7 +21,7 @@ use fastrand::Rng;
 pub(crate) use self::by_type::{EndedRequest, RequestEnd, RequestsByType};
 pub(crate) use self::operations::Operations;
 use self::pauses::Pauses;
-pub(crate) use self::probes::{PROBES_MAX, Probes, Progress, is_served};
+pub(crate) use self::probes::{Probes, Progress, is_served};
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
 pub(crate) use self::unexpected::{Closing, ToClosed, Unexpected};

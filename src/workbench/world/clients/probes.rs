@@ -5,7 +5,7 @@ use crate::wire::error::ErrorCode;
 use crate::workbench::history::{ErrorKind, Invocation, Outcome};
 
 /// Maximum probes of a node. They start after the end of all faults. Each probe has the usual timeout.
-pub(crate) const PROBES_MAX: u32 = 3;
+const PROBES_MAX: u32 = 3;
 
 /// See the [module](self).
 #[derive(Debug)]

@@ -153,7 +153,7 @@ impl Clients {
         );
 
         let cause = match end {
-            RequestEnd::Timeout => Closing::Timeout,
+            RequestEnd::Timeout | RequestEnd::Late => Closing::Timeout,
             RequestEnd::Error(code) if !code.is_definite() => Closing::IndeterminateError,
             RequestEnd::Error(_) | RequestEnd::Success => return,
         };

@@ -266,7 +266,7 @@ fn values_of_registers_are_unique_in_a_search() {
     let root = folder("unique");
     let plan = r#"{"workload": "lin-kv", "rate": 100, "time_limit": "5s", "keeps_evidence": true}"#;
     fs::write(root.join("plan.json"), plan).unwrap();
-    run_in(&root, "test --sim --plan plan.json", 0);
+    run_in(&root, "test --sim --plan plan.json --node default", 0);
 
     let plan = latest_plan(&root);
     let changes = plan["operations"].as_array().unwrap().iter().filter(|operation| operation["f"] != "read");

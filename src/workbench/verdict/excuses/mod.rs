@@ -1,0 +1,175 @@
+//! The table of failed requests, each with one cause. Only this module knows why a request can fail on a correct node.
+//!
+//! The causes follow from the history, the journal and the faults. [`failures`](super::failures) counts over the table.
+
+mod calls;
+mod faults;
+mod operations;
+mod reach;
+mod roles;
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
+use self::calls::{FailedCalls, has_calls, is_contending, is_wrong_code};
+use self::faults::FaultTimes;
+pub(super) use self::faults::{active_times, reaction_time, recovery_time};
+pub(super) use self::operations::{Faults, OperationExcuses};
+use self::roles::Roles;
+pub(super) use self::roles::can_have_followers;
+use super::calls::{CallIndex, LazyIndex};
+use super::silence;
+use super::spans::Spans;
+use crate::time::Instant;
+use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Interval;
+use crate::workbench::workload::{by_name, properties};
+use crate::workbench::world::{EndedRequest, World};
+
+/// The errors that the data or a conflict can cause.
+const DATA_CODES: [ErrorCode; 5] = [
+    ErrorCode::ABORT,
+    ErrorCode::KEY_DOES_NOT_EXIST,
+    ErrorCode::KEY_ALREADY_EXISTS,
+    ErrorCode::PRECONDITION_FAILED,
+    ErrorCode::TXN_CONFLICT,
+];
+
+/// A row of the table.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failed {
+    pub(super) request: EndedRequest,
+    pub(super) cause: Cause,
+    /// Whether no later request of its type has succeeded at its node.
+    pub(super) is_last: bool,
+    /// Whether its node has neither served nor refused any request of its type.
+    pub(super) is_unhandled: bool,
+}
+
+/// Why a request has failed. The first cause that fits counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// An error about the data, such as a missing key.
+    Refusal,
+    /// Error 10 or 12, or a call to a service with an unknown type.
+    Mistake,
+    /// An error of a node that is not the leader.
+    Follower,
+    /// A fault, or the recovery from it.
+    Fault,
+    /// The node can still lack its first leader.
+    Election,
+    /// A timeout while the node still works: it responds late, or loses each race for a key.
+    Slow,
+    /// Other programs took the CPU, or virtual time passed during a wait in real time.
+    Machine,
+    /// The journal lacks the calls of the request.
+    Unrecorded,
+    /// A call of the request has failed, or the node was still waiting for calls at its timeout.
+    FailedCall,
+    /// The leader can have changed without a fault.
+    LeaderChange,
+    Unexplained,
+}
+
+/// Returns the failed requests of a test, the earliest first.
+pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec<Failed> {
+    let by_type = world.requests_by_type();
+    let faults = LazyCell::new(|| FaultTimes::new(world));
+    let roles = LazyCell::new(|| Roles::of(world));
+    let calls = LazyCell::new(|| FailedCalls::of(world, index()));
+    let is_starved = LazyCell::new(|| !world.starved_nodes().is_empty());
+    let mut contends = BTreeMap::new();
+
+    let mut cause = |request: &EndedRequest, is_last: bool| {
+        let (&EndedRequest { node, kind, interval, .. }, code) = (request, request.error_code());
+        let is_recorded = is_recorded(world, interval.completed);
+        if is_refusal(world, request) {
+            Cause::Refusal
+        } else if code.is_some_and(is_wrong_code)
+            || (is_last && world.has_calls_to_services() && calls.has_ignored(node, interval))
+        {
+            Cause::Mistake
+        } else if roles.is_follower(request) {
+            Cause::Follower
+        } else if faults.cover(node, interval, code) {
+            Cause::Fault
+        } else if roles.lacks_first_leader(request) {
+            Cause::Election
+        } else if code.is_none()
+            && (by_type.precedes_late_response(request)
+                || *contends
+                    .entry((node, kind, is_last))
+                    .or_insert_with(|| is_contending(world, index, request)))
+        {
+            Cause::Slow
+        } else if *is_starved || may_be_of_machine(world, interval) {
+            Cause::Machine
+        } else if !is_recorded && has_calls(world, node) {
+            Cause::Unrecorded
+        } else if has_calls(world, node) && calls.explain(request) {
+            Cause::FailedCall
+        } else if roles.may_lack_leader(request) {
+            Cause::LeaderChange
+        } else {
+            Cause::Unexplained
+        }
+    };
+
+    let mut requests = by_type.failed.clone();
+    requests.sort_by_key(|request| request.operation);
+    let row = |request: EndedRequest| {
+        let is_last = by_type.latest_success(&request).is_none_or(|at| at < request.interval.invoked);
+        Failed {
+            request,
+            cause: cause(&request, is_last),
+            is_last,
+            is_unhandled: !by_type.has_handled(request.node, request.kind),
+        }
+    };
+    requests.into_iter().map(row).collect()
+}
+
+/// Returns the times at which a correct node can log an exception that it has handled.
+///
+/// These are its active faults, its refusals and its failed calls.
+pub(super) fn times_of_setbacks(world: &World, index: &CallIndex) -> BTreeMap<usize, Spans> {
+    let calls = FailedCalls::of(world, index);
+    let unrecorded = world.journal().entries().last().filter(|_| !world.journal().is_complete());
+    let of_node = |node| {
+        let is_chosen = |request: &&EndedRequest| {
+            request.node == node
+                && (is_refusal(world, request) || (can_have_followers(world) && request.end.is_handled()))
+        };
+        let refusals = world.requests_by_type().failed.iter().filter(is_chosen);
+        let refusals = refusals
+            .map(|refused| (refused.interval.invoked, refused.interval.completed + reaction_time(world)));
+        let unrecorded = unrecorded.filter(|_| has_calls(world, node)).map(|last| (last.sent, Instant::END));
+        (node, active_times(world, node).chain(refusals).chain(calls.times(node)).chain(unrecorded).collect())
+    };
+    world.settings().node_numbers().map(of_node).collect()
+}
+
+/// Whether the state of the tested object can be the reason for an error.
+fn is_refusal(world: &World, request: &EndedRequest) -> bool {
+    let (properties, Some(code)) = (properties(world.workload()), request.error_code()) else { return false };
+    if properties.may_refuse_a_kind {
+        return request.end.is_handled()
+            || (is_wrong_code(code) && world.requests_by_type().has_handled(request.node, request.kind));
+    }
+    // Only a user's workload has codes of its own.
+    let is_own = code.name().is_none() && by_name(world.workload().name()).is_none();
+    (is_own || DATA_CODES.contains(&code)) && !properties.never_refused.contains(&request.kind)
+}
+
+/// Whether the journal has all messages up to this time.
+fn is_recorded(world: &World, at: Instant) -> bool {
+    world.journal().is_complete() || world.journal().entries().last().is_some_and(|last| at < last.sent)
+}
+
+/// Whether a stall of the machine or virtual time can have kept a correct node from responding.
+fn may_be_of_machine(world: &World, request: Interval) -> bool {
+    world.waits().stall_during(request.invoked, request.completed).is_some()
+        || silence::excuse(world, request.invoked).is_some()
+        || silence::thread_excuse(world).is_some()
+}

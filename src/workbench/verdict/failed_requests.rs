@@ -1,0 +1,130 @@
+//! Adds the failed requests and the exceptions of a test to its results.
+
+use super::exceptions::Exceptions;
+use super::excuses::{Cause, Failed, failed_requests};
+use super::failures::{Rules, describe, describe_unexplained, gap_of_stopped};
+use super::gap::Gap;
+use super::gap_kind::GapKind;
+use super::note::Note;
+use super::observed::handled_effect;
+use super::reason::Purpose;
+use super::{Reason, Results, silence};
+use crate::workbench::checker::Verdict;
+use crate::workbench::history::Invocation;
+use crate::workbench::world::{EndedRequest, RequestEnd, World, is_served};
+
+const LOCK: &str = "the request that hung first can wait for a lock that an earlier one has not released, for example after an \
+                    error, or for a call without a timeout";
+const FAULT_OR_LOCK: &str = "A fault can explain that, and so can a lock that stays locked";
+
+/// The causes that cannot be proved, each with its words in a warning.
+const DOUBTS: [(Cause, &str); 2] = [
+    (Cause::Machine, "a busy machine or a wait in real time"),
+    (Cause::Unrecorded, "a call after the limit of the journal"),
+];
+
+impl Results {
+    /// Adds the gaps, the request that hung first, and a note about other hung requests. The test has its reasons.
+    pub(super) fn add_failed_requests(&mut self, world: &World) {
+        let index = || self.call_index(world);
+        let (table, exceptions) = (failed_requests(world, &index), Exceptions::of(world, &index));
+        let has_trace = |request: &EndedRequest| exceptions.confirm(request);
+        let rules = Rules::new(world, &table, &has_trace);
+
+        self.add_hung_requests(world, rules);
+        // An unknown test can be replaced or outvoted, so it keeps its evidence.
+        if self.verdict != Verdict::Invalid {
+            let gaps = self.gaps_of(world, rules, &exceptions);
+            let has_evidence = gaps.iter().any(Gap::blocks_pass);
+            self.gaps.extend(gaps);
+            if self.verdict == Verdict::Valid && !has_evidence {
+                self.add_unhandled_types(&table);
+            }
+        }
+    }
+
+    /// Notes the types that a node has not handled. They are a gap unless another test handles them.
+    fn add_unhandled_types(&mut self, table: &[Failed]) {
+        let is_shown =
+            |row: &&Failed| row.is_unhandled && !matches!(row.cause, Cause::Fault | Cause::Election);
+        let mut requests: Vec<_> = table.iter().filter(is_shown).map(|row| &row.request).collect();
+        requests.sort_by_key(|request| request.kind);
+        for requests in requests.chunk_by(|one, other| one.kind == other.kind) {
+            let effect = handled_effect(requests[0].kind);
+            self.add_notes(
+                describe(requests, false)
+                    .map(|text| Note::unobserved(&effect, &format!("; no handled {text}"))),
+            );
+            // A saved plan has no other test.
+            self.gaps.extend(
+                (self.purpose == Purpose::Regression).then(|| Gap::new(GapKind::Unobserved, &effect)),
+            );
+            self.unhandled.push(effect);
+        }
+    }
+
+    /// Returns the gap of the failed requests, and that of an exception which the first one does not quote.
+    fn gaps_of(&self, world: &World, rules: Rules<'_>, exceptions: &Exceptions) -> Vec<Gap> {
+        let (stopped, unexplained) = (rules.stopped(), rules.unexplained());
+        let of_unexplained = || Some(Gap::new(GapKind::FailedRequest, describe_unexplained(&unexplained)?));
+        let gap = gap_of_stopped(world, &stopped).or_else(of_unexplained);
+        if let Some(gap) = &gap
+            && let Some(trace) = exceptions.describe_during(&[stopped, unexplained].concat(), &self.names)
+        {
+            return vec![Gap { kind: gap.kind, sentence: format!("{gap}; {trace}") }];
+        }
+
+        let doubt = |(cause, words): (Cause, &str)| {
+            let rules = Rules { doubted: &[cause], ..rules };
+            let requests = describe(&[rules.stopped(), rules.unexplained()].concat(), true)?;
+            Some(Gap::new(GapKind::UnclearFailure, format!("{requests}; {words} can explain that")))
+        };
+        let gap = gap.or_else(|| DOUBTS.into_iter().find_map(doubt));
+        let exception = exceptions.describe_unexplained(&self.names);
+        gap.into_iter().chain(exception.map(|text| Gap::new(GapKind::Exception, text))).collect()
+    }
+
+    fn add_hung_requests(&mut self, world: &World, rules: Rules<'_>) {
+        let (history, stopped) = (world.history(), rules.stopped());
+        let is_hung = |row: &&Failed| {
+            let is_excused = matches!(row.cause, Cause::Fault | Cause::Election | Cause::Machine);
+            row.request.end == RequestEnd::Timeout && (row.is_last || !is_excused)
+        };
+        let first = |is_wanted: &dyn Fn(&EndedRequest) -> bool| {
+            let mut hung = rules.table.iter().filter(is_hung).map(|row| &row.request);
+            hung.find(|request| is_wanted(request)).map(|request| request.operation)
+        };
+        let first_stopped = || {
+            let hung = stopped.iter().find(|request| request.end == RequestEnd::Timeout)?;
+            first(&|request| request.kind == hung.kind)
+        };
+        // A few timeouts do not explain many errors.
+        let first_if_usual = |is_wanted: &dyn Fn(&Invocation) -> bool| {
+            let failed = history.iter().filter(|one| is_wanted(one) && !one.is_local && !is_served(one));
+            let timeouts = failed.clone().filter(|one| silence::has_timed_out(one)).count();
+            first(&|request| is_wanted(&history[request.operation]))
+                .filter(|_| 2 * timeouts >= failed.count())
+        };
+
+        (self.first_hung, self.hung_note) = match self.main_reason() {
+            // Followers often drop the requests that they cannot forward.
+            None if stopped.is_empty() && !world.workload().may_need_a_leader() => {
+                let mut excused = Rules { doubted: &[Cause::Fault], ..rules }.stopped();
+                excused.retain(|request| request.end == RequestEnd::Timeout);
+                let note = describe(&excused, true)
+                    .map(|nodes| format!("{nodes}, and never got a response. {FAULT_OR_LOCK}"));
+                (None, note)
+            }
+            None => (first_stopped(), first_stopped().map(|_| LOCK.to_owned())),
+            Some(Reason::Anomaly) => {
+                (first_stopped(), gap_of_stopped(world, &stopped).map(|gap| format!("also, {gap}")))
+            }
+            Some(Reason::NoSuccess(kind) | Reason::NotObserved(kind)) => {
+                (first_if_usual(&|one| one.operation.f == kind), None)
+            }
+            Some(Reason::NothingChecked | Reason::Unavailable) => (first_if_usual(&|_| true), None),
+            Some(Reason::Unresponsive | Reason::NoRecovery | Reason::Unread(_)) => (first(&|_| true), None),
+            Some(_) => (None, None),
+        };
+    }
+}
