@@ -64,6 +64,7 @@ impl Exercise {
             )));
         }
         task.requirements.check_workload(workload).map_err(invalid)?;
+        plan.settings.search.is_of_task = true;
         if !task.requirements.is_empty() {
             plan.settings.search.requirements = task.requirements;
         }

@@ -173,6 +173,8 @@ pub struct SearchOptions {
     pub(crate) has_quick_set_up: bool,
     /// What the history of a valid test has to show.
     pub(crate) requirements: Requirements,
+    /// Whether the test belongs to a task, so that no node may refer its clients to a leader that the workload lacks.
+    pub(crate) is_of_task: bool,
 }
 
 impl SearchOptions {

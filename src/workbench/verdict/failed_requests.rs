@@ -15,13 +15,8 @@ use crate::workbench::world::{EndedRequest, RequestEnd, World, is_served};
 
 const LOCK: &str = "the request that hung first can wait for a lock that an earlier one has not released, for example after an \
                     error, or for a call without a timeout";
-const FAULT_OR_LOCK: &str = "A fault can explain that, and so can a lock that stays locked";
-
-/// The causes that cannot be proved, each with its words in a warning.
-const DOUBTS: [(Cause, &str); 2] = [
-    (Cause::Machine, "a busy machine or a wait in real time"),
-    (Cause::Unrecorded, "a call after the limit of the journal"),
-];
+const DOUBT: &str =
+    "a busy machine can explain that, or a call that the journal lacks, such as one over a socket";
 
 impl Results {
     /// Adds the gaps, the request that hung first, and a note about other hung requests. The test has its reasons.
@@ -74,12 +69,11 @@ impl Results {
             return vec![Gap { kind: gap.kind, sentence: format!("{gap}; {trace}") }];
         }
 
-        let doubt = |(cause, words): (Cause, &str)| {
-            let rules = Rules { doubted: &[cause], ..rules };
+        let gap = gap.or_else(|| {
+            let rules = Rules { needs_proof: true, ..rules };
             let requests = describe(&[rules.stopped(), rules.unexplained()].concat(), true)?;
-            Some(Gap::new(GapKind::UnclearFailure, format!("{requests}; {words} can explain that")))
-        };
-        let gap = gap.or_else(|| DOUBTS.into_iter().find_map(doubt));
+            Some(Gap::new(GapKind::UnclearFailure, format!("{requests}; {DOUBT}")))
+        });
         let exception = exceptions.describe_unexplained(&self.names);
         gap.into_iter().chain(exception.map(|text| Gap::new(GapKind::Exception, text))).collect()
     }
@@ -107,14 +101,6 @@ impl Results {
         };
 
         (self.first_hung, self.hung_note) = match self.main_reason() {
-            // Followers often drop the requests that they cannot forward.
-            None if stopped.is_empty() && !world.workload().may_need_a_leader() => {
-                let mut excused = Rules { doubted: &[Cause::Fault], ..rules }.stopped();
-                excused.retain(|request| request.end == RequestEnd::Timeout);
-                let note = describe(&excused, true)
-                    .map(|nodes| format!("{nodes}, and never got a response. {FAULT_OR_LOCK}"));
-                (None, note)
-            }
             None => (first_stopped(), first_stopped().map(|_| LOCK.to_owned())),
             Some(Reason::Anomaly) => {
                 (first_stopped(), gap_of_stopped(world, &stopped).map(|gap| format!("also, {gap}")))

@@ -139,13 +139,21 @@ fn a_refusal_does_not_hide_the_mistake_that_it_wraps() {
 }
 
 #[test]
-fn an_exception_beside_sockets_is_a_warning_unless_its_request_crashes() {
+fn a_crash_beside_sockets_is_a_warning_unless_the_node_never_succeeds_again() {
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = server.local_addr().unwrap().port();
     let connect =
         format!("import socket\nif number == 1: link = socket.create_connection(('127.0.0.1', {port}))");
     assert_warning(&format!("{connect}\nlog(ValueError('bug'))"), "", "ValueError: bug");
-    assert_gap(&format!("{connect}\nif number == 5: crash(ValueError('bug'))"), "", "ValueError: bug");
+    let crashes = |condition, status| {
+        summary(
+            &format!("{connect}\nif number {condition}: crash(ValueError('bug'))"),
+            "--rate 20 --time-limit 7",
+            status,
+        )
+    };
+    assert!(crashes("== 5", 0).is_none_or(|output| output.contains("unclear failure: echo at n0")));
+    assert!(crashes("> 5", 2).is_none_or(|output| output.contains("stopped handling: echo at n0")));
 }
 
 #[test]

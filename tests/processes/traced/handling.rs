@@ -78,15 +78,20 @@ fn one_timeout_is_only_a_warning() {
 }
 
 #[test]
-fn a_node_that_keeps_refusing_adds_passes_no_command() {
+fn only_a_follower_outside_a_task_may_keep_refusing_adds() {
     let Some(root) = &prepare() else { return };
     let flags = "--nemesis none --rate 20 --time-limit";
-    for command in
-        ["test -w g-counter --node-count 2 --seed 1", "test --task 4 --seed 1", "explore --task 4 --seeds 1"]
-    {
+    let plain = "test -w g-counter --node-count 2 --seed 1";
+    for command in [plain, "test --task 4 --seed 1", "explore --task 4 --seeds 1"] {
         for code in ["11", "14", "later11", "later0", "later22"] {
-            let output = stdout(root, &format!("{command} {flags} 12 {BIN} {code}"), "", 2);
-            assert!(output.contains("stopped handling: ") && output.contains("add at n1 since "), "{output}");
+            let is_follower = command == plain && code.ends_with("11");
+            let output = stdout(
+                root,
+                &format!("{command} {flags} 12 {BIN} {code}"),
+                "",
+                if is_follower { 0 } else { 2 },
+            );
+            assert_eq!(output.contains("not verified: stopped handling: "), !is_follower, "{output}");
         }
     }
 

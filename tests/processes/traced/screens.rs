@@ -380,8 +380,8 @@ fn a_terminal_has_no_note_about_the_choices_of_a_task_or_a_reduction() {
     for (words, note) in [
         ("test --sim --task 2 --seed 1", "had no effect"),
         ("test --sim --task 6b --seed 1", "found and allowed"),
-        ("test --sim --plan plan.json", "no client sent"),
-        ("explore --plan plan.json --seeds 1", "fewer clients"),
+        ("test --sim --plan plan.json --node default", "no client sent"),
+        ("explore --plan plan.json --node default --seeds 1", "fewer clients"),
         ("explore --task 2 --seeds 3", "no effect: "),
     ] {
         for (flag, is_shown) in [("", false), (" --verbose", true)] {

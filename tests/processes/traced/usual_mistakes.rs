@@ -109,11 +109,11 @@ fn only_a_certain_failure_ends_a_task_early() {
         (
             "1 --rate 500 --time-limit 3",
             "if time.time() < start + 2: reply.update(type='error', code=13)",
-            0,
+            2,
             3.0,
         ),
-        ("1 --time-limit 20", "if time.time() < start + 14: continue", 0, 20.0),
-        ("1 --time-limit 60", "if time.time() < start + 40: continue", 0, 60.0),
+        ("1 --time-limit 20", "if time.time() < start + 14: continue", 2, 20.0),
+        ("1 --time-limit 60", "if time.time() < start + 40: continue", 2, 60.0),
     ] {
         with_statement(root, statement);
         run_in(root, &format!("test --task {task} --seed 1 --sim --bin ./node.py"), status);

@@ -74,7 +74,11 @@ pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<R
     let results = Results::of(&world);
     let is_fault = |reason: &Reason| match reason {
         Reason::Anomaly => !results.lacks_values(&world),
-        Reason::Unsupported(_) => !world.workload().may_need_a_leader(),
+        // Error 11 can be that of a node that is not ready.
+        Reason::NoSuccess(kind) => {
+            let mut failed = world.requests_by_type().failed.iter().filter(|request| request.kind == kind);
+            !world.workload().may_need_a_leader() && failed.all(|request| !request.end.is_handled())
+        }
         reason => matches!(reason, Reason::Ended(Verdict::Invalid) | Reason::ProtocolError),
     };
     let is_certain = |gap: &Gap| match gap.kind() {

@@ -15,14 +15,15 @@ use self::calls::{FailedCalls, has_calls, is_contending, is_wrong_code};
 use self::faults::FaultTimes;
 pub(super) use self::faults::{active_times, reaction_time, recovery_time};
 pub(super) use self::operations::{Faults, OperationExcuses};
-use self::roles::Roles;
 pub(super) use self::roles::can_have_followers;
+use self::roles::{Roles, may_refer_to_leader};
 use super::calls::{CallIndex, LazyIndex};
 use super::silence;
 use super::spans::Spans;
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Interval;
+use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::workload::{by_name, properties};
 use crate::workbench::world::{EndedRequest, World};
 
@@ -61,14 +62,14 @@ pub(super) enum Cause {
     Election,
     /// A timeout while the node still works: it responds late, or loses each race for a key.
     Slow,
-    /// Other programs took the CPU, or virtual time passed during a wait in real time.
+    /// Other programs took the CPU, virtual time passed during a wait in real time, or the journal cannot show a race.
     Machine,
-    /// The journal lacks the calls of the request.
-    Unrecorded,
     /// A call of the request has failed, or the node was still waiting for calls at its timeout.
     FailedCall,
     /// The leader can have changed without a fault.
     LeaderChange,
+    /// The journal lacks the calls of the request: they use sockets, or follow its limit.
+    Unrecorded,
     Unexplained,
 }
 
@@ -79,6 +80,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
     let roles = LazyCell::new(|| Roles::of(world));
     let calls = LazyCell::new(|| FailedCalls::of(world, index()));
     let is_starved = LazyCell::new(|| !world.starved_nodes().is_empty());
+    let has_sockets = LazyCell::new(|| has_socket_calls(world));
     let mut contends = BTreeMap::new();
 
     let mut cause = |request: &EndedRequest, is_last: bool| {
@@ -103,14 +105,17 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
                     .or_insert_with(|| is_contending(world, index, request)))
         {
             Cause::Slow
-        } else if *is_starved || may_be_of_machine(world, interval) {
+        } else if *is_starved
+            || may_be_of_machine(world, interval)
+            || (code.is_none() && !is_recorded && world.has_calls_to_services())
+        {
             Cause::Machine
-        } else if !is_recorded && has_calls(world, node) {
-            Cause::Unrecorded
         } else if has_calls(world, node) && calls.explain(request) {
             Cause::FailedCall
         } else if roles.may_lack_leader(request) {
             Cause::LeaderChange
+        } else if *has_sockets || (!is_recorded && has_calls(world, node)) {
+            Cause::Unrecorded
         } else {
             Cause::Unexplained
         }
@@ -138,8 +143,7 @@ pub(super) fn times_of_setbacks(world: &World, index: &CallIndex) -> BTreeMap<us
     let unrecorded = world.journal().entries().last().filter(|_| !world.journal().is_complete());
     let of_node = |node| {
         let is_chosen = |request: &&EndedRequest| {
-            request.node == node
-                && (is_refusal(world, request) || (can_have_followers(world) && request.end.is_handled()))
+            request.node == node && (is_refusal(world, request) || may_refer_to_leader(world, request))
         };
         let refusals = world.requests_by_type().failed.iter().filter(is_chosen);
         let refusals = refusals
@@ -160,6 +164,16 @@ fn is_refusal(world: &World, request: &EndedRequest) -> bool {
     // Only a user's workload has codes of its own.
     let is_own = code.name().is_none() && by_name(world.workload().name()).is_none();
     (is_own || DATA_CODES.contains(&code)) && !properties.never_refused.contains(&request.kind)
+}
+
+/// Whether nodes have used sockets to reach each other or another program.
+fn has_socket_calls(world: &World) -> bool {
+    let waits = world.waits();
+    let has_traffic = || world.journal().entries().iter().any(|entry| is_socket_body(&entry.body));
+    waits.has_connected_nodes
+        || waits.has_outside_connection
+        || !waits.outside_peers.is_empty()
+        || (waits.uses_sockets && has_traffic())
 }
 
 /// Whether the journal has all messages up to this time.

@@ -12,6 +12,14 @@ pub(in crate::workbench::verdict) fn can_have_followers(world: &World) -> bool {
     world.workload().may_need_a_leader() && world.settings().nodes > 1
 }
 
+/// Whether a node can refuse a request as a follower, while it serves others. Outside a task, any workload can have a leader.
+pub(super) fn may_refer_to_leader(world: &World, request: &EndedRequest) -> bool {
+    let settings = world.settings();
+    let is_unavailable = request.error_code() == Some(ErrorCode::TEMPORARILY_UNAVAILABLE);
+    (can_have_followers(world) && !world.workload().properties().needs_each_node && request.end.is_handled())
+        || (settings.nodes > 1 && is_unavailable && !settings.search.is_of_task)
+}
+
 /// See the [module](self).
 pub(super) struct Roles<'a> {
     world: &'a World,
@@ -58,24 +66,19 @@ impl<'a> Roles<'a> {
 
     /// Whether a node can have responded with an error because another one is the leader.
     ///
-    /// Outside `kafka`, a follower can serve reads and refuse writes. The node that served last is no follower after that.
+    /// The node that served last is no follower after that.
     pub(super) fn is_follower(&self, request: &EndedRequest) -> bool {
-        let Some(code) = request.error_code().filter(|_| can_have_followers(self.world)) else {
-            return false;
-        };
+        let Some(code) = request.error_code() else { return false };
         let has_other_leader = |latest: Option<&(Instant, usize)>| {
             // A search has its own check that the nodes serve again.
             self.world.settings().search.requires_progress
                 || latest.is_none_or(|&(at, node)| node != request.node || at > request.interval.invoked)
         };
-        if self.is_serving(request) {
-            !self.needs_each_node()
-                && request.end.is_handled()
-                && has_other_leader(self.latest.get(request.kind))
-        } else {
-            !(self.needs_each_node() && code == ErrorCode::CRASH)
-                && has_other_leader(self.latest.values().max())
-        }
+        let serves_nothing = can_have_followers(self.world)
+            && !self.is_serving(request)
+            && !(self.needs_each_node() && code == ErrorCode::CRASH);
+        (serves_nothing && has_other_leader(self.latest.values().max()))
+            || (may_refer_to_leader(self.world, request) && has_other_leader(self.latest.get(request.kind)))
     }
 
     /// Whether a request can have failed during an election. A leader that is replaced often drops its open requests.

@@ -39,8 +39,8 @@ pub(super) struct Rules<'a> {
     /// The time for which errors have to last.
     pub(super) recovery: Duration,
     pub(super) can_have_followers: bool,
-    /// The causes that count as [`Cause::Unexplained`].
-    pub(super) doubted: &'a [Cause],
+    /// Whether the causes that cannot be proved count as [`Cause::Unexplained`].
+    pub(super) needs_proof: bool,
 }
 
 impl<'a> Rules<'a> {
@@ -50,11 +50,15 @@ impl<'a> Rules<'a> {
         has_trace: &'a dyn Fn(&EndedRequest) -> bool,
     ) -> Self {
         let recovery = recovery_time(world.settings());
-        Self { table, has_trace, recovery, can_have_followers: can_have_followers(world), doubted: &[] }
+        Self { table, has_trace, recovery, can_have_followers: can_have_followers(world), needs_proof: false }
     }
 
     fn cause(&self, row: &Failed) -> Cause {
-        if self.doubted.contains(&row.cause) { Cause::Unexplained } else { row.cause }
+        if self.needs_proof && matches!(row.cause, Cause::Machine | Cause::Unrecorded) {
+            Cause::Unexplained
+        } else {
+            row.cause
+        }
     }
 
     /// Returns the errors 10 and 12, and the unexplained errors 13 and timeouts.
@@ -68,9 +72,7 @@ impl<'a> Rules<'a> {
         let counts = |row: &&Failed| {
             if is_timeout(row) {
                 // Neither an election nor a slow call writes an unexplained exception.
-                let is_suspect =
-                    is_unexplained(row) || matches!(row.cause, Cause::LeaderChange | Cause::FailedCall);
-                (is_unexplained(row) && has_timeouts) || (is_suspect && (self.has_trace)(&row.request))
+                (is_unexplained(row) && has_timeouts) || (self.is_open(row) && (self.has_trace)(&row.request))
             } else {
                 is_unexplained(row)
                     && matches!(
@@ -98,7 +100,7 @@ impl<'a> Rules<'a> {
         for tail in tails.values() {
             let is_refusal = |row: &&Failed| row.cause == Cause::Refusal;
             let last = tail.rsplit(is_refusal).next().unwrap_or_default();
-            let mut counted = tail.iter().filter(|row| self.counts(row));
+            let mut counted = tail.iter().filter(|row| self.is_open(row));
             if counted.nth(USUAL_FAILURES_MIN - 1).is_some() && tail.iter().any(is_refusal) {
                 requests.extend(tail.iter().filter(|row| !is_refusal(row)).map(|row| &row.request));
             } else if self.is_lasting(last) {
@@ -109,24 +111,15 @@ impl<'a> Rules<'a> {
         requests
     }
 
-    /// Whether a failure counts against a node that never succeeds again.
-    fn counts(&self, row: &Failed) -> bool {
-        match self.cause(row) {
-            Cause::Mistake | Cause::FailedCall | Cause::LeaderChange | Cause::Unexplained => true,
-            // A timeout can be that of a race for a key.
-            Cause::Unrecorded => row.request.error_code().is_some(),
-            Cause::Refusal
-            | Cause::Follower
-            | Cause::Fault
-            | Cause::Election
-            | Cause::Slow
-            | Cause::Machine => false,
-        }
+    /// Whether the cause of a failure does not explain that its node never succeeds again.
+    fn is_open(&self, row: &Failed) -> bool {
+        use Cause::{FailedCall, LeaderChange, Mistake, Unexplained, Unrecorded};
+        matches!(self.cause(row), Mistake | FailedCall | LeaderChange | Unrecorded | Unexplained)
     }
 
     /// Whether the last failures of a node and type outlast their excuses. With a leader, an election can take long.
     fn is_lasting(&self, last: &[&Failed]) -> bool {
-        let counted: Vec<_> = last.iter().filter(|row| self.counts(row)).collect();
+        let counted: Vec<_> = last.iter().filter(|row| self.is_open(row)).collect();
         let timeouts = counted.iter().filter(|row| row.request.error_code().is_none()).count();
         let timeouts_min = if self.can_have_followers { FAILURES_MIN } else { 1 };
         let is_late = |row: &Failed| {

@@ -18,7 +18,7 @@ fn repeat(plan: &Path, nodes: &[&str], status: i32) -> Option<String> {
 #[ignore = "slow"]
 fn plans_of_earlier_versions_run_again() {
     for sample in samples("tests") {
-        repeat(&sample.join("plan.json"), &[], 0);
+        repeat(&sample.join("plan.json"), &["--node", "default"], 0);
     }
 }
 
