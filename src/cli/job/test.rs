@@ -17,12 +17,13 @@ use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::fault::{Action, PlannedFault};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
 use crate::workbench::report::outcome::TaskTests;
 use crate::workbench::text::flag::{
-    BIN, Flag, JOBS, NO_SIM, NODE_ARGS, PLAN, POSITIONAL, Role, SEED, SIM, TASK, TIME_LIMIT,
+    BIN, FAULT, Flag, JOBS, NO_SIM, NODE_ARGS, PLAN, POSITIONAL, Role, SEED, SIM, TASK, TIME_LIMIT,
 };
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::{effects, purpose};
@@ -239,10 +240,14 @@ impl<'a> Job<'a> {
         gaps.extend(purpose::gap_of_run(world, &self.plan));
         gaps.extend(Gap::of_late_response(world));
         let allows_idle_faults = self.task.as_ref().is_some_and(|exercise| exercise.task.allows_idle_faults);
-        if self.is_graded && !allows_idle_faults && self.short_limit_of(world.settings().seed).is_none() {
-            let is_from_search = self.plan.origin.is_from_search();
-            gaps.extend(effects::idle_kinds(world).map(|fault| Gap::of_idle_fault(fault, is_from_search)));
-        }
+        let is_planned = |fault: &Fault| {
+            self.flags.has(FAULT)
+                && self.plan.settings.planned_faults.iter().any(|planned| planned.action.fault() == *fault)
+        };
+        let is_graded =
+            self.is_graded && !allows_idle_faults && self.short_limit_of(world.settings().seed).is_none();
+        let idle = effects::idle_kinds(world).filter(|fault| is_graded || is_planned(fault));
+        gaps.extend(idle.map(|fault| Gap::of_idle_fault(fault, self.plan.origin.is_from_search())));
         gaps
     }
 

@@ -14,6 +14,7 @@ use super::files::descriptors::Descriptors;
 use super::files::inodes::PipeInodes;
 use super::files::leftovers::Leftovers;
 use super::files::pipes::Pipes;
+use super::files::shared::SharedFiles;
 use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
 use super::launch::{has_random_addresses, launch};
@@ -75,6 +76,7 @@ pub(crate) struct Node {
     pub(super) lookups: Lookups,
     pub(super) file_times: FileTimes,
     pub(super) leftovers: Leftovers,
+    pub(super) shared_files: SharedFiles,
     pub(super) rng: Rng,
     pub(crate) faults: Faults,
 }
@@ -98,6 +100,7 @@ pub(super) struct Start<'a> {
     pub(super) ids: Ids,
     pub(super) sockets: Sockets,
     pub(super) leftovers: Leftovers,
+    pub(super) shared_files: SharedFiles,
     /// The time of the test, in nanoseconds.
     pub(super) now: u64,
 }
@@ -134,7 +137,7 @@ impl Node {
 
     /// Returns a node with one stopped thread.
     pub(super) fn new(main: Pid, pipes: Pipes, start: Start<'_>) -> io::Result<Self> {
-        let Start { command, number, seed, epochs, ids, sockets, leftovers, now } = start;
+        let Start { command, number, seed, epochs, ids, sockets, leftovers, shared_files, now } = start;
         Ok(Self {
             number,
             main,
@@ -169,6 +172,7 @@ impl Node {
             lookups: Lookups::default(),
             file_times: FileTimes::new(command),
             leftovers,
+            shared_files,
             rng: Rng::with_seed(seed),
             faults: Faults::default(),
         })

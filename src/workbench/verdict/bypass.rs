@@ -1,21 +1,15 @@
 //! Requested faults that the files or the sockets of the nodes have bypassed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use serde_json::{Map, Value};
-
 use super::gap::Gap;
 use super::gap_kind::GapKind;
-use super::spread::between_servers;
-use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::text::format::printable;
-use crate::workbench::workload::properties::Form;
 use crate::workbench::world::World;
+use crate::workbench::world::waits::SharedFile;
 
 /// Returns the gaps of a valid test.
 pub(super) fn gaps(world: &World) -> impl Iterator<Item = Gap> + use<> {
-    [by_files(world), by_sockets(world)]
+    [by_files(world), by_shared_file(world), by_sockets(world)]
         .into_iter()
         .flatten()
         .map(|text| Gap::new(GapKind::BypassedFault, text))
@@ -37,16 +31,28 @@ fn by_files(world: &World) -> Option<String> {
     ))
 }
 
+fn by_shared_file(world: &World) -> Option<String> {
+    let SharedFile { reader, writer, path } = world.waits().shared_file.as_ref()?;
+    Some(format!(
+        "during a partition, n{reader} read what n{writer} had written to {}, but a partition affects only the network; \
+         send messages, and give each node its own files",
+        printable(&path.to_string_lossy())
+    ))
+}
+
 fn by_sockets(world: &World) -> Option<String> {
     let waits = world.waits();
     let window = world.faults().iter().find(|window| window.fault.kind().group == Group::Network)?;
     let seen = if waits.has_connected_nodes {
         "nodes connect to each other by sockets"
-    } else if waits.has_listening_nodes
-        && !waits.has_outside_connection
-        && shares_silently(world, window.from)
+    } else if waits.has_udp_socket {
+        "a node has a UDP socket"
+    } else if waits.has_unix_servers
+        && !world.has_messages_between_nodes()
+        && world.workload().final_phase().is_some()
     {
-        "nodes have open sockets, and shared their state outside their messages on stdout"
+        // The system does not list the peers of these sockets, and runtimes have some for their own use.
+        "nodes have Unix sockets, and send each other no message on stdout"
     } else {
         return None;
     };
@@ -56,34 +62,4 @@ fn by_sockets(world: &World) -> Option<String> {
         "it affects only TCP, UDP and messages on stdout; use one of these"
     };
     Some(format!("{seen}, so the fault `{}` missed their traffic: {advice}", window.fault.name()))
-}
-
-/// Whether a write from this time on has reached other nodes, although no message on stdout can have carried it.
-///
-/// The system lists neither datagrams nor the connections between two looks, so only their effect shows them.
-fn shares_silently(world: &World, from: Instant) -> bool {
-    let workload = world.workload();
-    let needs_sharing =
-        workload.final_phase().is_some() || matches!(workload.properties().form, Form::Registers);
-    let served = world.history().iter().filter(|one| one.interval.invoked >= from && one.answer().is_some());
-    needs_sharing
-        && world.journal().is_complete()
-        && has_only_heartbeats(world, from)
-        && served.clone().any(|one| !one.is_final && !workload.is_idempotent(one.operation.f))
-        && served.map(|one| one.node).collect::<BTreeSet<_>>().len() > 1
-}
-
-/// Whether the messages between servers from this time on are of types that their link had before, always with one content.
-fn has_only_heartbeats(world: &World, from: Instant) -> bool {
-    // For each link and type, its only content. `None` if it had several.
-    let mut contents = BTreeMap::new();
-    between_servers(world).all(|entry| {
-        let Ok(mut body) = serde_json::from_str::<Map<String, Value>>(&entry.body) else { return false };
-        body.retain(|field, _| field != "msg_id" && field != "in_reply_to");
-        let is_early = entry.sent < from;
-        let key = (entry.src, entry.dest, entry.parse_header().kind);
-        let content = contents.entry(key).or_insert_with(|| is_early.then(|| body.clone()));
-        content.take_if(|content| *content != body);
-        is_early || content.is_some()
-    })
 }

@@ -23,8 +23,14 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
-    /// Whether several nodes in real time had sockets with an address.
-    pub(crate) has_listening_nodes: bool,
+    /// Whether a node in real time had a UDP socket that takes the datagrams of any sender.
+    pub(crate) has_udp_socket: bool,
+    /// Whether several nodes in real time had Unix sockets with an address.
+    pub(crate) has_unix_servers: bool,
+    /// The ports of the nodes' connections that had ended at the first look in real time.
+    #[allow(dead_code, reason = "only Linux shows the sockets")]
+    pub(crate) closed_connections: Option<BTreeSet<[u16; 2]>>,
+    pub(crate) shared_file: Option<SharedFile>,
     /// Whether a node in real time had a connection to a program outside the test.
     pub(crate) has_outside_connection: bool,
     /// The first node that has read a file outside its data folder which it wrote before a power loss, and that file.
@@ -62,18 +68,12 @@ impl Waits {
     }
 }
 
-/// What the open sockets of the nodes show at one moment.
-#[cfg(unix)]
-#[derive(Clone, Copy, Debug)]
-#[allow(dead_code, reason = "only Linux shows the sockets")]
-pub(crate) enum Contact {
-    None,
-    /// Several nodes have a socket with an address, and none has a connection.
-    Listening,
-    /// A node has a TCP or UDP connection to another node.
-    Connected,
-    /// All connections lead to programs outside the test.
-    Outside,
+/// A file that one node has written during a partition, and that another one has read.
+#[derive(Debug)]
+pub(crate) struct SharedFile {
+    pub(crate) reader: usize,
+    pub(crate) writer: usize,
+    pub(crate) path: PathBuf,
 }
 
 /// Seconds in which the machine did not run a node, or the workbench. No fault of the test is their cause.

@@ -9,8 +9,10 @@ const NODE: &str = r#"
 import json, mmap, os, socket, sys
 mode, elements, ports = sys.argv[1], set(), []
 metrics = socket.create_server(("127.0.0.1", 0))
-link = socket.socket(type=socket.SOCK_DGRAM)
-link.bind(("127.0.0.1", 0))
+metrics.setblocking(False)
+link = socket.socket(type=socket.SOCK_DGRAM) if mode == "udp" else metrics
+if mode == "udp":
+    link.bind(("127.0.0.1", 0))
 
 def send(dest, **body):
     print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
@@ -25,6 +27,11 @@ for line in sys.stdin:
         if os.path.exists(path):
             file = open(path, "r+")
             elements.update(json.loads(mmap.mmap(file.fileno(), 0)[:] if mode == "mapped" else file.read()))
+        if mode == "names":
+            os.makedirs(me, exist_ok=True)
+            elements.update(map(int, os.listdir(me)))
+        os.listdir(".")
+        print(me, file=open("all.log", "a"), flush=True)
         for peer in peers:
             send(peer, type="port", port=link.getsockname()[1])
             send(peer, type="beat")
@@ -41,7 +48,16 @@ for line in sys.stdin:
         os.rename(path + ".new", path)
         for peer in peers:
             send(peer, type="beat")
-        if mode == "udp":
+        print(body["element"], file=open("all.log", "a"), flush=True)
+        if mode == "names":
+            open(f"{me}/{body['element']}", "w").close()
+        if mode == "shared":
+            elements.update(int(word) for word in open("all.log") if word[0] != "n")
+        if mode == "tcp":
+            for port in ports:
+                with socket.create_connection(("127.0.0.1", port)) as connection:
+                    connection.send(b"%d" % body["element"])
+        elif mode == "udp":
             for port in ports:
                 link.sendto(b"%d" % body["element"], ("127.0.0.1", port))
         else:
@@ -52,7 +68,7 @@ for line in sys.stdin:
     else:
         try:
             while True:
-                elements.add(int(link.recv(99, socket.MSG_DONTWAIT)))
+                elements.add(int(link.recv(99, socket.MSG_DONTWAIT) if mode == "udp" else link.accept()[0].recv(99)))
         except BlockingIOError:
             fields["value"] = list(elements)
     print(line, file=log, flush=True)
@@ -82,6 +98,7 @@ fn state_outside_the_data_folder_bypasses_a_power_loss_but_a_log_does_not() {
         "{stray}"
     );
     assert!(run("mapped", 2).unwrap().contains("bypassed fault: after a power loss"));
+    assert!(run("names", 2).unwrap().contains("bypassed fault: after a power loss"));
     run("synced", 0);
 }
 
@@ -90,14 +107,23 @@ fn a_synced_file_outside_the_data_folder_bypasses_a_disk_error_but_a_log_does_no
     let run = |mode, status| test(mode, "--sim --node-count 1", "disk-error 1 n0 at 1s for 1s", status);
     let Some(stray) = run("stray-synced", 2) else { return };
     assert!(stray.contains("bypassed fault: during a disk error, n0 synced"), "{stray}");
-    run("stray", 0);
+    assert!(run("stray", 0).unwrap().contains("the fault `disk-error` had no effect"));
+}
+
+#[test]
+fn a_file_that_another_node_reads_bypasses_a_partition_but_a_common_log_does_not() {
+    let run = |mode, status| test(mode, "--sim --node-count 2", "partition n0|n1 at 0.2s for 1s", status);
+    let Some(shared) = run("shared", 2) else { return };
+    assert!(shared.contains("bypassed fault: during a partition") && shared.contains("all.log"), "{shared}");
+    run("stdout", 0);
 }
 
 #[test]
 #[ignore = "slow"]
-fn datagrams_bypass_a_fault_in_real_time_but_idle_sockets_do_not() {
+fn sockets_bypass_a_fault_in_real_time_but_a_port_that_only_listens_does_not() {
     let run = |mode, status| test(mode, "--node-count 2", "duplicate 1 at 1s for 1s", status);
     let Some(udp) = run("udp", 2) else { return };
-    assert!(udp.contains("bypassed fault: nodes have open sockets"), "{udp}");
+    assert!(udp.contains("bypassed fault: a node has a UDP socket"), "{udp}");
+    assert!(run("tcp", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
     run("stdout", 0);
 }

@@ -13,7 +13,7 @@ use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{may_use_ip, socket_inode, socket_inodes};
 use crate::workbench::tracer::sockets::{Sockets, sockaddr};
-use crate::workbench::world::waits::Contact;
+use crate::workbench::world::waits::Waits;
 
 /// Maximum number of connections that are kept for a node. The oldest is dropped first.
 const CONNECTIONS_MAX: usize = 256;
@@ -168,7 +168,7 @@ pub(super) struct OwnAddresses {
 impl OwnAddresses {
     pub(crate) fn read(processes: &BTreeSet<Pid>) -> Self {
         let tables = Tables::of(processes);
-        Self { ports: tables.ports(LOCAL_ADDRESS), names: tables.names(), tables }
+        Self { ports: tables.ports(&PROTOCOLS, LOCAL_ADDRESS), names: tables.names(), tables }
     }
 
     pub(crate) fn contains(&self, address: &Address) -> bool {
@@ -184,26 +184,32 @@ pub(crate) fn uses_ip(processes: &[i32]) -> bool {
     processes.iter().any(|&process| may_use_ip(Pid::from_raw(process)))
 }
 
-/// Returns what the open sockets of the nodes show. Each node is a list of process ids.
-pub(crate) fn contact(nodes: &[Vec<i32>]) -> Contact {
-    let read = |processes: &Vec<i32>| {
+/// Notes what the sockets of the nodes show. Each node is a list of process ids.
+pub(crate) fn note_contact(nodes: &[Vec<i32>], waits: &mut Waits) {
+    let (mut all_ports, mut all_peers, mut unix_servers) = (BTreeSet::new(), BTreeSet::new(), 0);
+    let mut servers = Vec::new();
+    for processes in nodes {
         let tables = Tables::of(&processes.iter().copied().map(Pid::from_raw).collect());
+        unix_servers += usize::from(!tables.names().is_empty());
         // Each read of a table of TCP takes milliseconds.
-        let has_ports = uses_ip(processes);
-        let [own, mut peers] = [LOCAL_ADDRESS, REMOTE_ADDRESS]
-            .map(|column| if has_ports { tables.ports(column) } else { BTreeSet::new() });
-        peers.retain(|port| *port != 0 && !own.contains(port));
-        (!own.is_empty() || !tables.names().is_empty()).then_some((own, peers))
-    };
-    let nodes: Vec<_> = nodes.iter().filter_map(read).collect();
+        if uses_ip(processes) {
+            let own = tables.ports(&PROTOCOLS, LOCAL_ADDRESS);
+            let peers = tables.ports(&PROTOCOLS, REMOTE_ADDRESS);
+            all_peers.extend(peers.into_iter().filter(|port| *port != 0 && !own.contains(port)));
+            all_ports.extend(own);
+            waits.has_udp_socket |= nodes.len() > 1 && tables.ports(&UDP, REMOTE_ADDRESS).contains(&0);
+            servers.push(tables);
+        }
+    }
 
-    let mut peers = nodes.iter().flat_map(|(_, peers)| peers).peekable();
-    if peers.peek().is_none() {
-        if nodes.len() > 1 { Contact::Listening } else { Contact::None }
-    } else if peers.any(|port| nodes.iter().any(|(own, _)| own.contains(port))) {
-        Contact::Connected
-    } else {
-        Contact::Outside
+    waits.has_unix_servers |= unix_servers > 1;
+    waits.has_outside_connection |= !all_peers.is_subset(&all_ports);
+    waits.has_connected_nodes |= !all_peers.is_disjoint(&all_ports);
+    if let [first, _, ..] = &servers[..] {
+        // Those at the first look can be from an earlier program with the same port.
+        let closed = first.closed_connections(&all_ports);
+        waits.has_connected_nodes |=
+            !closed.is_subset(waits.closed_connections.get_or_insert_with(|| closed.clone()));
     }
 }
 
@@ -218,8 +224,11 @@ pub(crate) fn has_udp_socket(address: SocketAddr) -> bool {
             && parse_port(column(REMOTE_ADDRESS)) == Some(0)
     };
     let read = |table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
-    ["udp", "udp6"].into_iter().any(|table| read(table).lines().any(takes))
+    UDP.into_iter().any(|table| read(table).lines().any(takes))
 }
+
+const PROTOCOLS: [&str; 4] = ["tcp", "tcp6", "udp", "udp6"];
+const UDP: [&str; 2] = ["udp", "udp6"];
 
 /// The columns of the addresses in the tables of TCP and UDP.
 const LOCAL_ADDRESS: usize = 1;
@@ -255,10 +264,27 @@ impl Tables {
     }
 
     /// Returns the ports of the sockets in one of the columns.
-    fn ports(&self, address: usize) -> BTreeSet<u16> {
-        let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();
-        let addresses = tables.flat_map(|table| self.column(table, Columns { inode: 9, address }));
+    fn ports(&self, tables: &[&str], address: usize) -> BTreeSet<u16> {
+        let addresses = tables.iter().flat_map(|table| self.column(table, Columns { inode: 9, address }));
         addresses.filter_map(|address| parse_port(&address)).collect()
+    }
+
+    /// Returns both ports of each connection to one of these ports that has ended in the last minute.
+    fn closed_connections(&self, ports: &BTreeSet<u16>) -> BTreeSet<[u16; 2]> {
+        const TIME_WAIT: &str = "06";
+
+        let closed = |row: &str| {
+            let fields: Vec<_> = row.split_ascii_whitespace().skip(LOCAL_ADDRESS).take(3).collect();
+            let [local, remote, TIME_WAIT] = fields[..] else { return None };
+            Some([parse_port(local)?, parse_port(remote)?])
+        };
+        let text = self.text("tcp") + &self.text("tcp6");
+        text.lines().filter_map(closed).filter(|ends| ends.iter().any(|port| ports.contains(port))).collect()
+    }
+
+    fn text(&self, table: &str) -> String {
+        let read = |process| fs::read(format!("/proc/{process}/net/{table}")).unwrap_or_default();
+        String::from_utf8_lossy(&self.processes.iter().flat_map(read).collect::<Vec<_>>()).into_owned()
     }
 
     /// Returns the addresses of the sockets from a table. A path can have spaces.
@@ -274,9 +300,7 @@ impl Tables {
             Some(fields.get(columns.address..end)?.join(" "))
         };
 
-        let read = |process| fs::read(format!("/proc/{process}/net/{table}")).unwrap_or_default();
-        let text: Vec<u8> = self.processes.iter().flat_map(read).collect();
-        String::from_utf8_lossy(&text).lines().filter_map(address).collect()
+        self.text(table).lines().filter_map(address).collect()
     }
 }
 

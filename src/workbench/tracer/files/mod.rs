@@ -8,6 +8,7 @@ pub(super) mod leftovers;
 mod outside;
 pub(super) mod paths;
 pub(super) mod pipes;
+pub(super) mod shared;
 pub(super) mod shared_memory;
 pub(super) mod stray;
 pub(super) mod times;

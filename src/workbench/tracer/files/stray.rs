@@ -2,18 +2,22 @@
 //!
 //! A file has state if the node writes it before a power loss, and reads it afterwards. A node does not read its log, and a
 //! runtime fills its caches before the node reads its stdin. A file that the node syncs has state too.
+//! So has a folder that it lists afterwards, if it has created empty files there.
 
-use std::collections::HashSet;
-use std::fs::Metadata;
+use std::collections::{BTreeSet, HashSet};
+use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 /// Maximum files that are remembered from one boot to the next.
-const FILES_MAX: usize = 100_000;
+pub(super) const FILES_MAX: usize = 100_000;
+
+/// This many empty files in a folder are state. Fewer can be locks and unused logs, in a folder that an import lists.
+const NAMES_MIN: usize = 3;
 
 /// The device, the inode and the time of creation. A file keeps them if it is renamed.
-type Identity = (u64, u64, Option<SystemTime>);
+pub(super) type Identity = (u64, u64, Option<SystemTime>);
 
 /// See the [module](self).
 #[derive(Default)]
@@ -22,7 +26,11 @@ pub(crate) struct StrayFiles {
     written: HashSet<Identity>,
     /// The files that it has written before that, and has not emptied since.
     survivors: HashSet<Identity>,
-    /// A survivor that it has read.
+    /// The paths that it has created or changed since the last power loss.
+    names: BTreeSet<PathBuf>,
+    /// Those from before that.
+    surviving_names: BTreeSet<PathBuf>,
+    /// A survivor that it has read, or a folder of such names that it has listed.
     pub(crate) recovered: Option<PathBuf>,
     /// A file that it has synced during a disk error.
     pub(crate) synced: Option<PathBuf>,
@@ -44,15 +52,33 @@ impl StrayFiles {
         }
     }
 
+    pub(crate) fn note_name(&mut self, path: &Path) {
+        if self.names.len() < FILES_MAX {
+            self.names.insert(path.to_owned());
+        }
+    }
+
+    pub(crate) fn note_listing(&mut self, folder: PathBuf) {
+        let is_empty = |path: &&PathBuf| match fs::read_dir(path) {
+            Ok(mut entries) => entries.next().is_none(),
+            Err(_) => path.symlink_metadata().is_ok_and(|file| !file.is_file() || file.len() == 0),
+        };
+        let below = self.surviving_names.range(folder.clone()..).take_while(|path| path.starts_with(&folder));
+        if below.filter(|path| path.parent() == Some(&folder)).filter(is_empty).nth(NAMES_MIN - 1).is_some() {
+            self.recovered = Some(folder);
+        }
+    }
+
     pub(crate) fn has_survivors(&self) -> bool {
-        !self.survivors.is_empty()
+        !(self.survivors.is_empty() && self.surviving_names.is_empty())
     }
 
     pub(crate) fn lose_power(&mut self) {
         self.survivors.extend(self.written.drain());
+        self.surviving_names.append(&mut self.names);
     }
 }
 
-fn identity(file: &Metadata) -> Identity {
+pub(super) fn identity(file: &Metadata) -> Identity {
     (file.dev(), file.ino(), file.created().ok())
 }

@@ -90,16 +90,26 @@ impl Node {
 
     /// Notes the read of a file. An `open` shows nothing, because a log is often open for reading too.
     pub(super) fn note_read(&self, index: usize, call: &Call) {
-        if let Ok(file) = fs::metadata(paths::of_descriptor(self.threads[index].tid, int(call.args()[0]))) {
+        let (tid, fd) = (self.threads[index].tid, int(call.args()[0]));
+        if let Ok(file) = fs::metadata(paths::of_descriptor(tid, fd)) {
             self.leftovers.note_read(&file);
+            if self.shared_files.is_watching() {
+                self.shared_files.note_read(self.number, &file, || file_name(tid, fd));
+            }
         }
     }
 
     /// Notes a change of an open file. The tracer does not see an `open` that can neither create nor truncate.
     fn note_write(&self, index: usize, call: &Call) {
-        let path = paths::of_descriptor(self.threads[index].tid, int(call.args()[0]));
+        let (tid, fd) = (self.threads[index].tid, int(call.args()[0]));
+        let path = paths::of_descriptor(tid, fd);
         if let Ok(file) = fs::metadata(&path) {
             self.note_if_left(&path, &file);
+            // A runtime fills its caches before the node reads its stdin.
+            if self.shared_files.is_watching() && self.effort.has_started && !is_harmless(&file_name(tid, fd))
+            {
+                self.shared_files.note_write(self.number, &file);
+            }
         }
     }
 
@@ -124,7 +134,7 @@ impl Node {
         }
     }
 
-    /// Notes a read or a write of a file outside the data folder, in a test with power losses.
+    /// Notes a read, a listing or a write outside the data folder, in a test with power losses.
     pub(crate) fn note_stray_file(&mut self, index: usize, call: &Call) {
         let is_write = match call.number() {
             libc::SYS_write
@@ -132,7 +142,8 @@ impl Node {
             | libc::SYS_pwrite64
             | libc::SYS_pwritev
             | libc::SYS_pwritev2 => true,
-            number if number == libc::SYS_mmap || READS.contains(&number) => false,
+            libc::SYS_mmap | libc::SYS_getdents64 => false,
+            number if READS.contains(&number) => false,
             _ => return,
         };
         let can_matter =
@@ -153,6 +164,7 @@ impl Node {
         }
         match fs::metadata(paths::of_descriptor(tid, fd)) {
             Ok(file) if file.is_file() && is_write => self.faults.stray_files.note_write(&file),
+            Ok(file) if file.is_dir() => self.faults.stray_files.note_listing(path),
             Ok(file) => self.faults.stray_files.note_read(&file, path),
             Err(_) => {}
         }
@@ -279,6 +291,9 @@ impl Node {
             self.reach = self.reach.max(Reach::DataFolder);
         } else if !is_harmless(path) {
             self.reach = Reach::Machine;
+            if self.faults.disk.is_some() && self.effort.has_started {
+                self.faults.stray_files.note_name(path);
+            }
             if self.ids.is_published() {
                 self.ids.note_file(path);
             }
