@@ -8,6 +8,7 @@ use std::{fs, io};
 use clap::Args;
 use serde_json::{Value, json};
 
+use super::build::Build;
 use super::summary::{self, Summary};
 use super::{coverage, lines};
 use crate::cli::input::is_json;
@@ -61,7 +62,7 @@ struct Source {
     file: PathBuf,
     /// Why the shard is not complete.
     error: Option<String>,
-    build: Option<String>,
+    build: Build,
 }
 
 pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
@@ -175,9 +176,15 @@ impl Merged {
 
     /// Returns the gap of shards whose programs differ, so that no program has passed all seeds.
     fn gap_of_programs(&self) -> Option<Gap> {
-        let mut known = self.shards.values().filter(|source| source.build.is_some());
-        let first = known.next()?;
-        let other = known.find(|other| other.build != first.build)?;
+        // A search has few builds, but it can have many shards.
+        let mut builds: Vec<&Source> = Vec::new();
+        let (first, other) = self.shards.values().find_map(|source| {
+            let first = builds.iter().copied().find(|known| known.build.differs_from(&source.build));
+            if builds.iter().all(|known| known.build != source.build) {
+                builds.push(source);
+            }
+            first.zip(Some(source))
+        })?;
         let [first, other] = [first, other].map(|source| source.file.display());
         let text =
             format!("{first} and {other} are results of different builds; run all shards with one build");
@@ -249,7 +256,7 @@ mod tests {
         let missing = |parts, present: &[u64]| {
             let shards = present
                 .iter()
-                .map(|&part| (part, Source { file: PathBuf::new(), error: None, build: None }))
+                .map(|&part| (part, Source { file: PathBuf::new(), error: None, build: Build::default() }))
                 .collect();
             Merged { search: String::new(), parts, shards, findings: Findings::default() }.missing()
         };

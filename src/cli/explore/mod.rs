@@ -1,5 +1,6 @@
 //! `messenger explore`: runs many seeds until one fails, and reduces the failed test.
 
+mod build;
 mod coverage;
 mod interrupted;
 mod lines;

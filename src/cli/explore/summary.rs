@@ -1,20 +1,15 @@
 //! `--summary`: the result of one shard, as a file for `messenger merge`.
 
-use std::env;
-use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader};
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::{fs, io};
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use super::build::Build;
 use crate::cli::input::{expecting, read_text};
 use crate::cli::job::command_line::CommandLine;
-use crate::cli::job::interpreters::{is_code, runs_code};
-use crate::cli::job::options::JobArgs;
 use crate::cli::job::search::Search;
 use crate::cli::job::search_args::ExploreArgs;
 use crate::cli::print::terminal::invalid;
@@ -36,9 +31,8 @@ pub(super) struct Summary {
     pub(super) shard: Shard,
     /// Why the shard is not complete.
     pub(super) error: Option<String>,
-    /// A checksum of the program's files. The summaries of earlier versions lack it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) build: Option<String>,
+    #[serde(flatten)]
+    pub(super) build: Build,
     /// Whether the file lists its gaps. Those of earlier versions do not.
     #[serde(skip)]
     pub(super) lists_gaps: bool,
@@ -59,13 +53,13 @@ pub(super) struct SummaryFile<'a> {
     path: Option<&'a Path>,
     search: String,
     shard: Shard,
-    build: Option<String>,
+    build: Build,
 }
 
 impl<'a> SummaryFile<'a> {
     pub(super) fn new(args: &'a ExploreArgs, line: &CommandLine<'_>) -> Self {
         let path = args.summary.as_deref();
-        let build = path.and_then(|_| checksum(&program_files(&args.job, line)));
+        let build = path.map(|_| Build::of(&args.job, line)).unwrap_or_default();
         Self { path, search: Search::common_flags(line), shard: args.shard, build }
     }
 
@@ -87,41 +81,6 @@ impl<'a> SummaryFile<'a> {
     pub(super) fn is_replaced(&self) -> bool {
         self.path.is_some_and(|path| fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file()))
     }
-}
-
-/// Returns the program of the nodes, and its arguments that are code: the file of an interpreter, scripts and other programs.
-///
-/// The nodes can change any other file, such as a database.
-fn program_files(job: &JobArgs, line: &CommandLine<'_>) -> Vec<PathBuf> {
-    let program = line
-        .programs()
-        .of(job.load.workload.0.name())
-        .or_else(|| job.bin.clone())
-        .or_else(|| env::current_exe().ok());
-    let is_interpreter = |path: &PathBuf| path.file_name().and_then(OsStr::to_str).is_some_and(runs_code);
-    let program = program.filter(|path| path.is_file());
-    let has_script = program.as_ref().is_none_or(is_interpreter);
-    let is_program =
-        |path: &PathBuf| path.metadata().is_ok_and(|file| file.permissions().mode() & 0o111 != 0);
-    let files = job.positional.iter().chain(&job.args).map(PathBuf::from).filter(|path| path.is_file());
-    let code = files
-        .enumerate()
-        .filter(|(index, path)| (has_script && *index == 0) || is_code(path) || is_program(path));
-    program.into_iter().chain(code.map(|(_, path)| path)).collect()
-}
-
-/// Returns a checksum of the contents of files, if there is a file and all can be read.
-fn checksum(files: &[PathBuf]) -> Option<String> {
-    let mut hasher = crc32fast::Hasher::new();
-    for file in files {
-        let mut reader = BufReader::new(File::open(file).ok()?);
-        while let bytes @ [_, ..] = reader.fill_buf().ok()? {
-            hasher.update(bytes);
-            let count = bytes.len();
-            reader.consume(count);
-        }
-    }
-    (!files.is_empty()).then(|| format!("{:08x}", hasher.finalize()))
 }
 
 pub(super) fn read(path: &Path) -> io::Result<Summary> {

@@ -693,6 +693,27 @@ fn merge_does_not_pass_shards_of_different_builds() {
 }
 
 #[test]
+fn a_build_is_the_code_that_a_script_starts_or_imports() {
+    let Some(root) = with_node("imports") else { return };
+    fs::create_dir_all(root.join("app/parts")).unwrap();
+    fs::write(root.join("app/__main__.py"), format!("from app.parts import logic\n{NODE}")).unwrap();
+    fs::write(root.join("app/parts/logic.py"), "").unwrap();
+    fs::write(root.join("start.sh"), "exec python3 -m app").unwrap();
+    let search = |shard: usize| {
+        let words =
+            format!("explore -w echo --nemesis none --seeds 1 --shard {shard}/2 --summary {shard}.json");
+        run_in(&root, &format!("{words} --bin sh -- start.sh"), 0);
+    };
+
+    search(1);
+    for (file, status) in [("plot.py", 0), ("app/notes.txt", 0), ("app/parts/logic.py", 2)] {
+        fs::write(root.join(file), "# changed").unwrap();
+        search(2);
+        run_in(&root, "merge 1.json 2.json", status);
+    }
+}
+
+#[test]
 fn last_of_a_submission_does_not_test_the_project_above() {
     let Some(root) = with_node("submission") else { return };
     let student = root.join("class/ada");
