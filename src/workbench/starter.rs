@@ -21,24 +21,21 @@ struct Starter {
     children: Receiver<io::Result<Child>>,
 }
 
-/// Calls `run`, in which [`spawn`] starts at most `starts_max` processes in a thread that has called `restrict`.
-///
-/// That thread ends after the last start. Its processes then become children of the main thread, which would take their
-/// stops if it traces another test. So traced nodes need no limit.
+/// Calls `run`, in which [`spawn`] starts processes in a thread that has called `restrict`. `note_start` gets their ids.
 #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only a grade restricts nodes"))]
 pub(super) fn with<T>(
     variables: BTreeMap<OsString, OsString>,
     restrict: impl FnOnce() -> io::Result<()> + Send + 'static,
-    starts_max: usize,
+    note_start: impl Fn(u32) + Send + 'static,
     run: impl FnOnce() -> io::Result<T>,
 ) -> io::Result<T> {
     let (commands, requests) = mpsc::channel::<Command>();
     let (responses, children) = mpsc::channel();
     thread::Builder::new().spawn(move || {
         let restricted = restrict();
-        for mut command in requests.into_iter().take(starts_max) {
+        for mut command in requests {
             let _ = responses.send(match &restricted {
-                Ok(()) => command.spawn(),
+                Ok(()) => command.spawn().inspect(|child| note_start(child.id())),
                 Err(error) => Err(io::Error::other(format!("it cannot be confined: {error}"))),
             });
         }

@@ -33,9 +33,10 @@ const LAYERS: [&str; 22] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 23] = [
+const WORKBENCH: [&str; 24] = [
     "text",
     "open_files",
+    "search_path",
     "starter",
     "history",
     "checker",

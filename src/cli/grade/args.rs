@@ -7,6 +7,7 @@ use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args};
 
 use crate::args::{seconds, whole_number};
+use crate::cli::job::confinement::{AllowanceArgs, is_of_submission};
 use crate::cli::job::options::OutputArgs;
 use crate::cli::job::task::{FIRST_SEED, SUITE};
 use crate::time::Duration;
@@ -21,7 +22,8 @@ pub(super) const SEEDS_MAX: u64 = 1_000;
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true,
     mut_arg("junit", |arg| arg.help("Write the grade to this file as JUnit XML")),
-    mut_arg("junit_stable_names", |arg| arg.help(STABLE_NAMES_HELP)))]
+    mut_arg("junit_stable_names", |arg| arg.help(STABLE_NAMES_HELP)),
+    mut_args(|arg| if is_of_submission(&arg) { arg.requires("submissions") } else { arg }))]
 pub(crate) struct GradeArgs {
     /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file of at most 4 MiB
     #[arg(value_name = "SUITE", default_value = SUITE, value_parser = SuiteParser, hide_possible_values = true)]
@@ -33,12 +35,8 @@ pub(crate) struct GradeArgs {
     /// Grade each subfolder of this folder; the program of --bin runs in the subfolder
     #[arg(long, value_name = "FOLDER", requires = "bin")]
     pub(super) submissions: Option<PathBuf>,
-    /// Pass this environment variable to the submissions, which otherwise get only a few, such as PATH and HOME; repeatable
-    #[arg(long, value_name = "NAME", requires = "submissions", value_parser = variable_name)]
-    pub(super) pass_env: Vec<String>,
-    /// Let the submissions read and change all your files, for a system without Landlock
-    #[arg(long, requires = "submissions")]
-    pub(super) unconfined: bool,
+    #[command(flatten)]
+    pub(super) allowance: AllowanceArgs,
     /// Grade only these tasks, such as 3b-broadcast, 3b, 3 or 1,3b; repeatable
     #[arg(long = "task", value_name = "NAMES")]
     pub(super) tasks: Vec<String>,
@@ -109,13 +107,6 @@ impl GradeArgs {
     pub(super) fn page(&self) -> PathBuf {
         self.output.store.path.join(GRADES_PAGE)
     }
-}
-
-fn variable_name(name: &str) -> Result<String, &'static str> {
-    if name.is_empty() || name.contains(['=', ',', ' ']) {
-        return Err("expected the name of one variable, without a value");
-    }
-    Ok(name.to_owned())
 }
 
 const STABLE_NAMES_HELP: &str = "Leave the program and the seeds out of the names in that file, so that a build server keeps their history";

@@ -2,7 +2,6 @@
 
 mod args;
 mod brief;
-mod confine;
 mod output;
 mod progress;
 mod stop;
@@ -20,7 +19,6 @@ use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
 use self::brief::Brief;
-use self::confine::Class;
 use self::progress::Progress;
 use self::stop::Stop;
 use self::submission::Submission;
@@ -37,6 +35,7 @@ use crate::cli::print::terminal::{
 use crate::cli::print::text::Text;
 use crate::cli::store::{Store, clean};
 use crate::workbench::checker::Verdict;
+use crate::workbench::driver::confinement;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
@@ -64,7 +63,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if args.submissions.is_some() {
         check_own_page(&args.page(), "grades")
             .map_err(|error| invalid(format!("{error}: use another --store")))?;
-        confine::check(args)?;
+        check_confinement(args)?;
         store.create()?;
     }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, line, submissions.len())]));
@@ -81,14 +80,12 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
-    let class = args.submissions.as_ref().map(|parent| Class::new(args, parent, &submissions)).transpose()?;
     let grader = Grader {
         args,
         line,
         stop: &stop,
         progress: Progress::new(),
         submissions: &submissions,
-        class,
         mistake: OnceLock::new(),
     };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
@@ -124,6 +121,18 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         return Err(mistake.into());
     }
     Ok(exit_status(table.decision(), args.output.strict))
+}
+
+/// Refuses a grade whose submissions this system cannot confine. Notes what its kernel leaves open.
+fn check_confinement(args: &GradeArgs) -> io::Result<()> {
+    if args.allowance.unconfined {
+        return Ok(());
+    }
+    let lacks = confinement::check().map_err(|error| invalid(error.to_string()))?;
+    if !lacks.is_empty() {
+        print_note(&format_args!("this kernel cannot confine {}", lacks.join(", nor ")));
+    }
+    Ok(())
 }
 
 /// Prints a note for each way in which a wrong program can get points.

@@ -1,6 +1,6 @@
 //! Stops the processes of tests after a signal, or at their timeout.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::process::{Command, Output, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,17 +34,20 @@ impl Stop {
     }
 
     /// Runs a test, and returns its output when it has ended. A test that takes longer than `timeout` is an error.
-    pub(super) fn run(&self, command: &mut Command, timeout: Duration) -> io::Result<Output> {
+    pub(super) fn run(&self, command: &mut Command, input: &[u8], timeout: Duration) -> io::Result<Output> {
         let mut tests = self.tests.lock().expect(NO_PANIC);
         check_signal()?;
 
-        let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let mut child =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let id = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         tests.extend(id);
         drop(tests);
 
         let (running, ended) = mpsc::channel();
         let watchdog = thread::spawn(move || id.is_some_and(|id| end_after(id, timeout, &ended)));
+        // A process that does not read its input has failed, and says why.
+        let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
         let output = child.wait_with_output();
         drop(running);
         self.tests.lock().expect(NO_PANIC).retain(|&test| Some(test) != id);

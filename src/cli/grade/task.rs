@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use std::{fs, io, mem};
 
 use super::args::GradeArgs;
-use super::confine::{Class, Confined};
 use super::progress::Progress;
 use super::stop::Stop;
 use super::submission::{Submission, is_interpreter};
@@ -21,12 +20,13 @@ use crate::cli::job::interpreters::script_extensions;
 use crate::cli::print::terminal::{NOTE, PROGRESS, print_note};
 use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
+use crate::workbench::grade::{Conversation, Mismatch};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::flag::{
-    BIN, CONFINEMENT, GAP_OF_LAST, GRADED, GRADED_GAP, HOSTS, ISOLATE, JSON, NO_PROJECT, NODE_ARGS, PASS_ENV,
-    PATIENCE, POSITIONAL, RULES, SEED, SEEDS, SIM, STORE, SUBMISSIONS, TASK, TASK_TESTS, TEST_TIMEOUT,
-    UNCONFINED,
+    BIN, CONVERSATION, DENY_READ, GAP_OF_LAST, GRADED, GRADED_GAP, HOSTS, ISOLATE, JSON, NO_PROJECT,
+    NODE_ARGS, PATIENCE, POSITIONAL, RULES, Role, SEED, SEEDS, SIM, SOCKETS, STORE, SUBMISSION, SUBMISSIONS,
+    TASK, TASK_TESTS, TEST_TIMEOUT,
 };
 use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::decision::Decision;
@@ -40,8 +40,6 @@ pub(super) struct Grader<'a> {
     pub(super) progress: Progress,
     pub(super) line: &'a CommandLine<'a>,
     pub(super) submissions: &'a [Submission],
-    /// `None` without `--submissions`.
-    pub(super) class: Option<Class>,
     /// The first mistake of a workload program. It is the error of the whole grade, but the other tasks still run.
     pub(super) mistake: OnceLock<Mistake>,
 }
@@ -56,8 +54,8 @@ struct Attempt<'a> {
     gaps: Gaps,
     /// The arguments that the command line and the task give the program.
     words: Vec<&'a OsStr>,
-    /// `None` until the task runs, and without `--submissions`.
-    confined: Option<Confined>,
+    /// The flags that confine the submission, and its store. Empty until the task runs, and without `--submissions`.
+    confinement: Flags,
 }
 
 impl Grader<'_> {
@@ -79,7 +77,8 @@ impl Grader<'_> {
             .collect();
         let mut gaps = self.line.gaps(&self.line.flags);
         gaps.extend(checked.gaps());
-        let mut attempt = Attempt { grader: self, submission, program, gaps, words, confined: None };
+        let mut attempt =
+            Attempt { grader: self, submission, program, gaps, words, confinement: Flags::default() };
 
         let mut graded = Graded {
             task,
@@ -134,33 +133,29 @@ impl Grader<'_> {
         let given = &self.line.flags;
         let kept =
             [SEED, SEEDS, SUBMISSIONS, BIN, SIM, HOSTS, ISOLATE, PATIENCE, TEST_TIMEOUT, STORE, NODE_ARGS];
-        let confinement = given.only(&[PASS_ENV, UNCONFINED]);
+        let confinement = given.only(&Role::OfSubmission.flags());
         given.only(&[POSITIONAL]).with(TASK, task).chain(&confinement).chain(&given.only(&kept))
     }
 }
 
 impl Attempt<'_> {
     fn run(&mut self, test: Option<&Test>, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
-        let Grader { args, stop, progress, .. } = self.grader;
+        let Grader { args, progress, .. } = self.grader;
         let program = self.program_path()?;
-        if let (Some(class), Some(folder)) = (&self.grader.class, &self.submission.folder) {
-            self.confined = Some(class.confine(folder)?);
-        }
         let task = graded.task;
+        if let Some(folder) = &self.submission.folder {
+            let has_sockets =
+                task.sockets || args.hosts || args.isolate || test.is_some_and(|test| test.has_hosts);
+            self.confinement = self.confinement_flags(folder)?.with_switch(SOCKETS, has_sockets);
+        }
         let name = match self.submission.folder {
             Some(_) => format!("{} of {}", task.name, self.submission.name),
             None => task.name.clone(),
         };
 
         for (number, conversation) in (1..).zip(&task.conversations) {
-            let command = self.command(&program);
             let step = format!("{name}: conversation {number} of {}", task.conversations.len());
-            let run = || conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
-            let run = || match &self.confined {
-                Some(confined) => confined.confinement.conversation(run),
-                None => run(),
-            };
-            if let Some(mismatch) = progress.step(&step, run)? {
+            if let Some(mismatch) = progress.step(&step, || self.converse(conversation, &program))? {
                 // A signal ends the wait for a line, which is no failure of the program.
                 check_signal()?;
                 return Ok(CaseOutcome::Failed(graded.mismatch.insert(mismatch).to_string()));
@@ -225,13 +220,46 @@ impl Attempt<'_> {
         if is_script && !is_option { Some(first) } else { None }
     }
 
-    /// Returns a command that runs in the submission's folder.
-    fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
+    fn confinement_flags(&self, folder: &Path) -> io::Result<Flags> {
+        let Grader { args, line, .. } = self.grader;
+        // The submission keeps its name, also if its folder is a link.
+        let class = folder.parent().unwrap_or(folder).canonicalize()?;
+        let own = Flags::default().with(SUBMISSION, class.join(folder.file_name().unwrap_or_default()));
+        let mut flags = own.chain(&args.allowance.flags(&line.flags));
+        for file in [&args.csv, &args.output.junit].into_iter().flatten().filter(|file| file.is_file()) {
+            flags = flags.chain(&Flags::default().with(DENY_READ, path::absolute(file)?));
+        }
+        // The test runs in the submission's folder, where a relative path would name another store.
+        Ok(flags.with(STORE, path::absolute(&self.submission.store.path)?))
+    }
+
+    fn converse(&self, conversation: &Conversation, program: &Path) -> io::Result<Option<Mismatch>> {
+        let Grader { args, stop, line, .. } = self.grader;
+        if self.submission.folder.is_none() {
+            return conversation.run(
+                Command::new(program),
+                &args.args,
+                args.timeout.into(),
+                &stop.is_stopped,
+            );
+        }
+        let flags =
+            self.confinement.with(CONVERSATION, args.timeout.as_secs_f64().to_string()).with(BIN, program);
+        let flags = flags.chain(&line.flags.only(&[NODE_ARGS]));
+        // Each line has a timeout.
+        let output = self.run_process(&flags, &serde_json::to_vec(conversation)?, Duration::MAX)?;
+        let result = serde_json::from_slice(&output.stdout);
+        result.unwrap_or_else(|_| Err(first_error(&output))).map_err(io::Error::other::<String>)
+    }
+
+    /// Runs `messenger test` in the submission's folder.
+    fn run_process(&self, flags: &Flags, input: &[u8], timeout: Duration) -> io::Result<Output> {
+        let mut command = Command::new(std::env::current_exe()?);
         if let Some(folder) = &self.submission.folder {
             command.current_dir(folder);
         }
-        command
+        command.args(["test", NO_PROJECT.name, JSON.name]).args(flags.words());
+        self.grader.stop.run(&mut command, input, timeout)
     }
 
     /// Runs tests in one process, and returns their outcomes: the passes, and then the worst other one.
@@ -245,7 +273,7 @@ impl Attempt<'_> {
         if let Some(program) = &self.program {
             flags = flags.with(BIN, program);
         }
-        let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
+        let flags = flags.chain(&self.confinement).chain(&self.grader.line.flags.only(&[NODE_ARGS]));
         graded.seeds.extend(seeds);
         let command = graded.command.insert(self.shell_command(&graded.task.name, seeds[0], &flags));
         let mut flags = flags.with(GRADED, &*command).with(GRADED_GAP, serde_json::to_string(&self.gaps)?);
@@ -314,18 +342,10 @@ impl Attempt<'_> {
 
     /// Runs `count` tests in another process, up to the first failure. `timeout` is that of one test.
     fn run_tests(&self, flags: &Flags, timeout: Duration, count: usize) -> io::Result<Vec<Outcome>> {
-        let Submission { folder, store, .. } = self.submission;
-        // The test runs in the submission's folder, where a relative path would name another store.
-        let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
-        let mut command = self.command(&std::env::current_exe()?);
-        let mut flags = flags.with(STORE, store);
-        if let Some(confined) = &self.confined {
-            flags = flags.with(CONFINEMENT, &confined.file);
-        }
-        command.args(["test", NO_PROJECT.name, JSON.name]).args(flags.words());
-
+        let flags =
+            if flags.has(STORE) { flags.clone() } else { flags.with(STORE, &self.submission.store.path) };
         let timeout = timeout.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
-        let output = self.grader.stop.run(&mut command, timeout)?;
+        let output = self.run_process(&flags, &[], timeout)?;
         let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
         let mut outcomes: Vec<Outcome> = lines.map_while(Result::ok).collect();
         if let Some(mistake) = outcomes.iter_mut().find_map(|outcome| outcome.program_error.take()) {

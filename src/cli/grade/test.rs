@@ -37,6 +37,8 @@ pub(super) struct Test {
     pub(super) whole: TaskTests,
     /// Whether the only test runs the seeds that its plan needs.
     pub(super) has_seeds_of_plan: bool,
+    /// Whether each node has an address of its own.
+    pub(super) has_hosts: bool,
     /// The gaps that the settings and the seeds show.
     pub(super) gaps: Gaps,
     /// The probable mistakes in the flags of the task.
@@ -127,6 +129,7 @@ impl Test {
                 count: default,
             },
             has_seeds_of_plan,
+            has_hosts: settings.search.separation.has_hosts(),
             gaps,
             flag_warnings: warnings,
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),

@@ -11,7 +11,7 @@ use super::program::Program;
 use super::recorded::RecordedTest;
 use super::task;
 use crate::workbench::text::flag::{
-    BIN, Flag, NODE_ARGS, PLAN, POSITIONAL, SIM, STORE, TASK, TEST_COUNT, WORKLOAD,
+    BIN, Flag, NODE_ARGS, PLAN, POSITIONAL, Role, SIM, STORE, TASK, TEST_COUNT, WORKLOAD,
 };
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
@@ -82,5 +82,5 @@ fn flags_of_nodes(program: &Program<'_>, line: &CommandLine<'_>) -> Flags {
         }
     }
     let kept: &[Flag] = if is_program(program.workload) { &[WORKLOAD, STORE] } else { &[STORE] };
-    line.flags.only(kept).chain(&nodes)
+    line.flags.only(kept).chain(&line.flags.only(&Role::OfSubmission.flags())).chain(&nodes)
 }

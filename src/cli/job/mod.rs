@@ -1,6 +1,7 @@
 //! Resolves flags, the project file, a task and a plan into jobs. No other module reads the words of a command line.
 
 pub(super) mod command_line;
+pub(super) mod confinement;
 pub(super) mod driver;
 mod faults;
 pub(super) mod flag_warnings;

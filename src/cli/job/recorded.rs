@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{env, io};
 
 use super::command_line::CommandLine;
+use super::confinement::submission_of;
 use super::flags::Flags;
 use super::options::describes_test;
 use super::plans::report_of;
@@ -12,8 +13,6 @@ use super::program::Program;
 use super::test_args::TestArgs;
 use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::cli::store::SUBMISSIONS;
-use crate::workbench::report::html::GRADES_PAGE;
 use crate::workbench::report::outcome::{Outcome, Status, Subject};
 use crate::workbench::text::flag::{BIN, Flag, LAST, NO_PROJECT, PLAN, STORE, TASK, WORKLOAD};
 use crate::workbench::verdict::gap::Gap;
@@ -190,11 +189,8 @@ pub(super) fn flags_of_test(words: &[String], line: &CommandLine<'_>) -> io::Res
 ///
 /// Returns `None` if the current folder has that name.
 pub(super) fn other_submission(path: &Path) -> Option<String> {
-    let is_graded =
-        |folder: &Path| folder.ends_with(SUBMISSIONS) && folder.with_file_name(GRADES_PAGE).exists();
-    let path = path.canonicalize().ok()?;
-    let name = path.ancestors().find(|store| store.parent().is_some_and(is_graded))?.file_name()?;
-    (!env::current_dir().ok()?.ends_with(name)).then(|| name.to_string_lossy().into_owned())
+    let name = submission_of(path)?;
+    (!env::current_dir().ok()?.ends_with(&name)).then(|| name.to_string_lossy().into_owned())
 }
 
 /// Reads the subject from the field `program` of a report that has no field `subject`.

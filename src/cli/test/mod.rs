@@ -1,5 +1,6 @@
 //! `messenger test`: runs a workload against a cluster and reports the verdict.
 
+mod conversation;
 mod first_exception;
 mod in_order;
 mod interference;
@@ -11,6 +12,7 @@ mod seeds;
 use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use self::runner::{Runner, Scope};
 use super::interrupt::{check_signal, pass_on_signal};
@@ -36,7 +38,12 @@ use crate::workbench::workload::mistake::Mistake;
 pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
     let store = Store::new(&args.output.store.path);
+    let confinement = args.submission.confine(&args.job, &store.path, &line.flags)?;
+    if let (Some(timeout), Some(confinement)) = (args.conversation, &confinement) {
+        return conversation::run(&args.job, timeout.into(), confinement).map(|()| ExitCode::SUCCESS);
+    }
     let mut runner = Runner::new(args, line, &store);
+    runner.confinement = confinement.map(Arc::new);
     let plan = args.job.plan.as_deref().map(plans::without_links);
 
     let mut is_virtual = args.job.sim;
@@ -48,6 +55,9 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
             run_last(&mut runner, &last)
         }
     });
+
+    // A signal ends this process without destructors.
+    runner.confinement = None;
 
     if let Some(mistake) = status.as_ref().err().and_then(Mistake::of)
         && args.json

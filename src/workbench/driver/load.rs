@@ -99,6 +99,20 @@ pub(super) fn member_ids(groups: &[u32]) -> Vec<Vec<i32>> {
     ids
 }
 
+/// Returns the ids of all processes by the id of their parent.
+#[cfg(all(feature = "cli", target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+pub(super) fn children_by_parent() -> std::collections::BTreeMap<u32, Vec<u32>> {
+    let mut children = std::collections::BTreeMap::<_, Vec<_>>::new();
+    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        if let Some(id) = process.file_name().to_str().and_then(|id| id.parse().ok())
+            && let Some(parent) = stat_field(&process.path(), 1)
+        {
+            children.entry(parent).or_default().push(id);
+        }
+    }
+    children
+}
+
 /// The group of a process.
 pub(super) fn group(process: &Path) -> Option<u32> {
     stat_field(process, 2)
@@ -106,7 +120,9 @@ pub(super) fn group(process: &Path) -> Option<u32> {
 
 /// A field of the file `stat` of a process or thread. The index counts from the end of the name, which is in parentheses.
 fn stat_field<T: FromStr>(folder: &Path, index: usize) -> Option<T> {
-    let stat = fs::read_to_string(folder.join("stat")).ok()?;
+    // The name can have any bytes.
+    let bytes = fs::read(folder.join("stat")).ok()?;
+    let stat = String::from_utf8_lossy(&bytes);
     let (_, after_name) = stat.rsplit_once(')')?;
     after_name.split_whitespace().nth(index)?.parse().ok()
 }

@@ -2,12 +2,13 @@
 
 use std::fs::File;
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::iter;
+use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{env, iter};
 
 use super::program::Program;
 use crate::time;
+use crate::workbench::search_path;
 use crate::workbench::world::World;
 
 /// Minimum time of all starts for a hint.
@@ -103,7 +104,8 @@ impl SpeedHints {
 fn advice(program: &Program) -> Option<String> {
     let words = iter::once(program.path.as_os_str()).chain(program.args.iter().map(AsRef::as_ref));
     let words: Vec<_> = words.filter_map(|word| word.to_str()).collect();
-    command_advice(&words).or_else(|| script_advice(&read_beginning(&find_program(&program.path)?)?))
+    command_advice(&words)
+        .or_else(|| script_advice(&read_beginning(&search_path::find(&program.path).ok()?)?))
 }
 
 fn script_advice(script: &str) -> Option<String> {
@@ -124,7 +126,7 @@ fn command_advice(words: &[&str]) -> Option<String> {
     let launcher = LAUNCHERS.iter().find(|(words, _)| words[0] == name && args.starts_with(&words[1..]));
     match launcher {
         Some((words, instead)) => Some(format!("`{}` runs at each start; {instead}", words.join(" "))),
-        None => shim_advice(&find_program(Path::new(program))?),
+        None => shim_advice(&search_path::find(Path::new(program)).ok()?),
     }
 }
 
@@ -139,14 +141,6 @@ fn shim_advice(path: &Path) -> Option<String> {
              the script, or into the command that starts it"
         )
     })
-}
-
-/// Searches `PATH` for a name without a folder.
-fn find_program(program: &Path) -> Option<PathBuf> {
-    if program.components().count() > 1 {
-        return Some(program.to_owned());
-    }
-    env::split_paths(&env::var_os("PATH")?).map(|folder| folder.join(program)).find(|path| path.is_file())
 }
 
 fn read_beginning(path: &Path) -> Option<String> {

@@ -1,11 +1,12 @@
 //! Explains why a program cannot be started.
 
-use std::env;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::Path;
 
 use rustix::io::Errno;
+
+use crate::workbench::search_path;
 
 /// Maximum bytes of the first line of a script, as in Linux.
 const FIRST_LINE_MAX: u64 = 256;
@@ -49,12 +50,13 @@ fn env_error(argument: &str) -> Option<String> {
 
 /// Whether `env` is sure to miss a program. A relative path depends on where the node runs.
 fn is_missing(program: &str) -> bool {
-    let may_exist = |path: &Path| path.is_relative() || path.exists();
-    if program.contains('/') {
-        return !may_exist(Path::new(program));
-    }
-    env::var_os("PATH")
-        .is_some_and(|paths| !env::split_paths(&paths).any(|folder| may_exist(&folder.join(program))))
+    let is_absolute = if program.contains('/') {
+        program.starts_with('/')
+    } else {
+        search_path::folders().iter().all(|folder| folder.is_absolute())
+    };
+    let found = search_path::find(Path::new(program)).and_then(|path| path.metadata());
+    is_absolute && found.is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }
 
 /// Adds the program and a likely reason to the error of a start.
@@ -126,7 +128,7 @@ fn source_hint(path: &Path) -> Option<String> {
 }
 
 /// Returns the first line of a regular file without its newline, or an empty text. A bare name means a program on `PATH`.
-fn first_line(path: &Path) -> String {
+pub(super) fn first_line(path: &Path) -> String {
     let mut start = Vec::new();
     if path.components().count() > 1 && path.is_file() {
         // The start of the program reports any error.

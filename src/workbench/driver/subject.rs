@@ -22,19 +22,19 @@ pub(crate) enum Subject<'a> {
     /// Nodes of this program, in virtual time. The closure runs them until the test is over.
     Simulated(Box<dyn Fn(&mut World) + Sync + 'a>),
     /// A program in virtual time.
-    Traced(Executable, Mutex<SpeedHints>),
+    Traced(Executable<'a>, Mutex<SpeedHints>),
     /// A program in real time.
-    RealTime(Executable),
+    RealTime(Executable<'a>),
 }
 
 /// A program and its arguments.
-pub(crate) struct Executable {
+pub(crate) struct Executable<'a> {
     pub(crate) path: PathBuf,
     pub(crate) args: Vec<OsString>,
     /// Whether the stderr of its processes is also shown.
     pub(crate) shows_stderr: bool,
     /// A test with it cannot use copies, which keep the access of their originals to another data folder.
-    pub(crate) confinement: Option<Confinement>,
+    pub(crate) confinement: Option<&'a Confinement>,
 }
 
 /// The kind of a [`Subject`].
@@ -122,7 +122,7 @@ impl Subject<'_> {
             Self::Traced(executable, hints) => {
                 let program = executable.program(data, logs);
                 let mut stopwatch = Stopwatch::start();
-                let ending = executable.confine(data, || {
+                let ending = executable.confine(data, logs, || {
                     traced::run(world, &program, originals, |world, now| {
                         stopwatch.update(world);
                         each_turn(world, now);
@@ -137,7 +137,8 @@ impl Subject<'_> {
                 if let Some(program) = world.workload().properties().program {
                     program.await_start(world.settings());
                 }
-                executable.confine(data, || processes::run(world, &executable.program(data, logs), each_turn))
+                executable
+                    .confine(data, logs, || processes::run(world, &executable.program(data, logs), each_turn))
             }
         }
     }
@@ -159,10 +160,15 @@ impl Subject<'_> {
     }
 }
 
-impl Executable {
-    fn confine(&self, data: &Path, run: impl FnOnce() -> io::Result<Ending>) -> io::Result<Ending> {
+impl Executable<'_> {
+    fn confine(
+        &self,
+        data: &Path,
+        logs: &Path,
+        run: impl FnOnce() -> io::Result<Ending>,
+    ) -> io::Result<Ending> {
         match &self.confinement {
-            Some(confinement) => confinement.test(data, run),
+            Some(confinement) => confinement.test(data, logs, run),
             None => run(),
         }
     }

@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::pattern::{Bindings, matches};
@@ -44,7 +45,7 @@ pub(super) enum Step {
 }
 
 /// Why a program has failed a conversation.
-#[derive(Debug)]
+#[derive(Debug, Deserialize, Serialize)]
 pub struct Mismatch {
     /// The step that has failed, or the whole reason if there are no `lines`.
     pub(super) context: String,
@@ -61,6 +62,14 @@ impl From<String> for Mismatch {
 }
 
 impl Mismatch {
+    /// Adds what a function finds in the program's stderr.
+    #[cfg(feature = "cli")]
+    pub(crate) fn add_hint(&mut self, find: impl FnOnce(&str) -> Option<String>) {
+        if let Some(hint) = find(&self.stderr) {
+            self.context = format!("{} ({hint})", self.context);
+        }
+    }
+
     /// The end of the sentence, which is empty without any output on stderr.
     pub(super) fn describe_stderr(&self) -> String {
         if self.stderr.is_empty() { String::new() } else { format!("; end of its stderr: {}", self.stderr) }

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 use thiserror::Error;
 
@@ -73,6 +73,9 @@ pub struct Task {
     #[serde(default, rename = "short-time-limit", deserialize_with = "seconds")]
     pub(crate) short_time_limit: Option<f64>,
     pub(crate) points: Option<Points>,
+    /// Whether the nodes of a submission get TCP and UDP.
+    #[serde(default)]
+    pub(crate) sockets: bool,
     /// Whether the faults can miss a correct solution, such as a counter that uses only a service.
     #[serde(skip)]
     pub(crate) allows_idle_faults: bool,
@@ -94,7 +97,7 @@ pub struct Limit {
 }
 
 /// Input lines and expected output lines.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Conversation {
@@ -109,9 +112,12 @@ pub struct Conversation {
 }
 
 /// The steps of a conversation.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(try_from = "String")]
-pub struct Script(Vec<Step>);
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Script {
+    steps: Vec<Step>,
+    text: String,
+}
 
 /// An error in the text of a suite.
 #[derive(Debug, Error)]
@@ -224,7 +230,7 @@ impl Task {
         if test.is_none() && conversations.is_empty() {
             return Err(SuiteError::Empty(name.clone()));
         }
-        if conversations.iter().any(|conversation| conversation.script.0.is_empty()) {
+        if conversations.iter().any(|conversation| conversation.script.steps.is_empty()) {
             return Err(SuiteError::EmptyScript(name.clone()));
         }
         if let Some(found) = test.as_deref().and_then(wrong_flag) {
@@ -362,6 +368,12 @@ impl Limit {
     }
 }
 
+impl From<Script> for String {
+    fn from(script: Script) -> Self {
+        script.text
+    }
+}
+
 impl TryFrom<String> for Script {
     type Error = String;
 
@@ -388,19 +400,19 @@ impl TryFrom<String> for Script {
                 _ => return Err(format!("expected ->, <-, <~, ==, .., eof or end, found {line}")),
             }
         }
-        Ok(Self(steps))
+        Ok(Self { steps, text })
     }
 }
 
 impl Script {
     /// Checks that a program can pass the script.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let mut after_eof = self.0.iter().skip_while(|step| !matches!(step, Step::Eof));
+        let mut after_eof = self.steps.iter().skip_while(|step| !matches!(step, Step::Eof));
         if after_eof.any(|step| matches!(step, Step::Send(_))) {
             return Err("a line is sent after eof".to_owned());
         }
 
-        check_placeholders(self.0.iter().flat_map(|step| match step {
+        check_placeholders(self.steps.iter().flat_map(|step| match step {
             Step::Expect { patterns, .. } => &patterns[..],
             _ => &[],
         }))
@@ -411,7 +423,7 @@ impl Conversation {
     /// Whether the script has a step that a wrong output fails.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn checks_output(&self) -> bool {
-        self.script.0.iter().any(|step| !matches!(step, Step::Send(_) | Step::Eof))
+        self.script.steps.iter().any(|step| !matches!(step, Step::Send(_) | Step::Eof))
     }
 
     /// Runs the conversation with a new process. `timeout` is the time limit for each line. `is_stopped` ends all waits.
@@ -429,7 +441,7 @@ impl Conversation {
     ) -> io::Result<Option<Mismatch>> {
         command.args(&self.args).args(args);
         let mut session = Session::start(command, timeout, is_stopped)?;
-        let Err(mut mismatch) = self.script.0.iter().try_for_each(|step| session.run(step)) else {
+        let Err(mut mismatch) = self.script.steps.iter().try_for_each(|step| session.run(step)) else {
             return Ok(None);
         };
 

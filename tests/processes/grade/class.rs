@@ -261,7 +261,9 @@ fn a_class_has_one_table_and_one_page() {
     assert_eq!(fs::read_to_string(folder.join("grades.csv")).unwrap(), expected, "{grade:#}");
     let crash = &grade["submissions"][2]["tasks"];
     assert_eq!(crash[0]["stderr"], json!(["out of luck"]));
-    assert!(crash[0]["command"].as_str().unwrap().starts_with("cd class/crashes && messenger test "));
+    assert!(
+        crash[0]["command"].as_str().unwrap().starts_with("cd class/crashes && messenger test --no-project ")
+    );
     assert!(crash[1]["reason"].as_str().unwrap().contains("out of luck"), "{crash}");
 
     let page = fs::read_to_string(folder.join(grade["page"].as_str().unwrap())).unwrap();

@@ -11,21 +11,23 @@ use crate::support::{
 
 /// An echo node. Each start adds a line to `starts`, with each access that is not as expected, and its `TMPDIR`.
 const NODE: &str = r#"#!/usr/bin/env python3
-import json, os, sys
+import json, os, socket, sys
 
 root, temporary, data = os.path.abspath('../..'), os.environ['TMPDIR'], os.environ.get('MESSENGER_DATA')
 def write(path): open(path, 'w').close()
 def move(): write('own'); os.rename('own', temporary + '/own'); os.remove(temporary + '/own')
 def read_environment(): assert open(f'/proc/{os.getppid()}/environ').read()
 allowed = [
-    "write(temporary + '/a')", "write('/dev/null')", "open(root + '/suite.toml')", "open('../shared')",
+    "write(temporary + '/a')", "write('/dev/null')", "open('../shared')", "open('/etc/passwd')",
+    "socket.socketpair()",
     "os.environ['PASSED']", "os.environ['HOME']", "os.listdir('..')", "__import__('multiprocessing').Lock()",
 ]
 if os.stat('.').st_dev == os.stat(temporary).st_dev: allowed += ["move()"]
 forbidden = [
     "open('../bob/notes')", "write('../bob/notes')", "os.truncate('../bob/notes', 0)",
     "os.link('../bob/notes', 'link')", "open(root + '/elsewhere/notes')", "write('../new')", "write(root + '/new')",
-    "open('../store/.gitignore')",
+    "open('../store/.gitignore')", "open(root + '/suite.toml')", "open(root + '/a.csv')", "open('/etc/shadow')",
+    "open('/dev/ptmx')", "socket.socket()", "socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)",
     "os.environ['TOKEN']", "os.environ['JAVA_TOOL_OPTIONS'].index('secret')",
 ]
 if data:
@@ -94,14 +96,18 @@ fn conversations_nodes_and_restarted_nodes_have_only_their_own_files_and_variabl
     }
     for (time, fault, count) in [("--no-sim", "", 2), ("--sim", "--fault 'kill n0 at 0.5s for 0.1s'", 3)] {
         let Some(root) = &prepare(fault) else { return };
-        let output = grade(messenger(&[]), root, &format!("{time} --pass-env PASSED --bin ./node.py"));
+        let output = grade(
+            messenger(&[]),
+            root,
+            &format!("{time} --pass-env PASSED --allow-read class --bin ./node.py"),
+        );
         assert!(output.contains("\nann,1,"), "{output}");
 
         let starts = fs::read_to_string(root.join("class/ann/starts")).unwrap();
         assert_eq!(starts.lines().count(), count, "{starts}");
         for start in starts.lines() {
             let temporary = start.strip_prefix("[] ").unwrap_or_else(|| panic!("{time}: {start}"));
-            assert!(!Path::new(temporary).ancestors().nth(2).unwrap().exists(), "{temporary}");
+            assert!(!Path::new(temporary).exists(), "{temporary}");
         }
     }
 }

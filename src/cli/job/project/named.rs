@@ -1,6 +1,5 @@
 //! Whether `--bin` names a program that the build of a project can write.
 
-use std::env;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +8,7 @@ use super::keys::Given;
 use super::place;
 use crate::cli::job::interpreters::runs_code;
 use crate::cli::job::options::program;
+use crate::workbench::search_path;
 use crate::workbench::text::flag::{BIN, NODE_ARGS, POSITIONAL, SUBMISSIONS};
 
 /// Whether the program of `--bin`, or a file among its arguments, belongs to the project in `folder`.
@@ -42,6 +42,5 @@ pub(super) fn is_of_project(given: &Given<'_>, entries: &[Entry], folder: &Path)
 /// Returns the file that `--bin` runs. It need not exist.
 fn file_of(bin: &OsStr) -> PathBuf {
     let file = program(bin.into());
-    let folders = env::var_os("PATH").filter(|_| file.components().count() == 1).unwrap_or_default();
-    env::split_paths(&folders).map(|folder| folder.join(&file)).find(|path| path.is_file()).unwrap_or(file)
+    search_path::find(&file).unwrap_or(file)
 }

@@ -3,15 +3,16 @@
 //! The sources decide which workloads have one, because a build does not remove the program of a deleted source.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::{env, fs};
 
 use super::file::{Entry, find};
 use super::place::{self, PROJECT_FILE};
 use crate::cli::job::flags::Flags;
 use crate::workbench::report::outcome::Outcome;
+use crate::workbench::search_path;
 use crate::workbench::text::flag::BIN;
 use crate::workbench::text::format::list;
 use crate::workbench::workload;
@@ -71,9 +72,8 @@ impl Programs {
         let Some(folder) = self.main.parent().and_then(|folder| folder.canonicalize().ok()) else {
             return self.main.components().count() == 1 && !self.main.is_file();
         };
-        let path = env::var_os("PATH").unwrap_or_default();
         let is_on_path =
-            env::split_paths(&path).any(|known| known.canonicalize().is_ok_and(|known| known == folder));
+            search_path::folders().into_iter().flat_map(fs::canonicalize).any(|known| known == folder);
         (is_on_path && !place::contains(Path::new(""), &self.main))
             || folder.with_file_name("pyvenv.cfg").exists()
     }

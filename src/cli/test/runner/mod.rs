@@ -4,6 +4,7 @@ mod real_time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use std::{env, fs, io, mem, thread};
@@ -28,6 +29,7 @@ use crate::cli::print::terminal::{NO_VERDICT, print, print_error, print_note, pr
 use crate::cli::print::text::Text;
 use crate::cli::store::Store;
 use crate::workbench::checker::Verdict;
+use crate::workbench::driver::confinement::Confinement;
 use crate::workbench::driver::cores;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::environment::journal::Logging;
@@ -55,6 +57,8 @@ pub(super) struct Runner<'a> {
     pub(super) args: &'a TestArgs,
     pub(super) line: &'a CommandLine<'a>,
     store: &'a Store,
+    /// `None` unless the nodes are those of a submission.
+    pub(super) confinement: Option<Arc<Confinement>>,
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
     /// The verdict and the gaps of each test that has ended.
@@ -114,6 +118,7 @@ impl<'a> Runner<'a> {
             args,
             line,
             store,
+            confinement: None,
             cases: Vec::new(),
             runs: Vec::new(),
             scope: Scope::Single,
@@ -125,7 +130,8 @@ impl<'a> Runner<'a> {
 
     /// Runs tests until one does not pass, and returns the last exit status.
     pub(super) fn run(&mut self, job: &Job<'_>) -> io::Result<u8> {
-        let subject = job.program.subject(&job.plan.settings, self.args.confinement.clone())?;
+        let confinement = self.confinement.clone();
+        let subject = job.program.subject(&job.plan.settings, confinement.as_deref())?;
         catch_signals()?;
         self.so_far = SoFar::default();
         first_exception::reset();
@@ -368,9 +374,7 @@ impl<'a> Runner<'a> {
         let mut outcome = Outcome::of(&report);
         outcome.short_command = short_command;
         outcome.subject = Some(job.program.record());
-        // Only the grade of a class passes a confinement. It names each store after its submission.
-        let submission = self.args.confinement.as_ref().and_then(|_| self.store.path.file_name());
-        outcome.submission = submission.map(|name| name.to_string_lossy().into_owned());
+        outcome.submission = self.confinement.as_ref().map(|confinement| confinement.name.clone());
         outcome.flags = job.description(seed);
         outcome.task = job.task.as_ref().map(Exercise::label);
         outcome.is_repetition =
@@ -444,7 +448,7 @@ impl<'a> Runner<'a> {
     fn command_for_full_report(&self, job: &Job<'_>, folder: &Path) -> String {
         let flags = further_tests::flags_for(&folder.join("plan.json"), &job.program, self.line);
         // A grade can have started this process in another folder than the user's.
-        match self.args.graded.as_ref().and_then(|_| env::current_dir().ok()) {
+        match env::current_dir().ok().filter(|_| self.args.graded.is_some() || self.confinement.is_some()) {
             Some(current) => self.line.submission_command(&current, &flags),
             None => self.line.command("test", &flags),
         }

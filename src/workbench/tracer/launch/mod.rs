@@ -10,30 +10,23 @@ pub(super) mod spawns;
 mod stack;
 pub(super) mod stub;
 
-use std::ffi::OsStr;
+use std::fs;
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::{env, fs};
 
 use nix::libc;
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use rustix::fs::{Access, access};
 use rustix::process::{Resource, prlimit};
 
 use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
 use super::ptrace::inject::run_call;
 use super::ptrace::memory;
 use super::ptrace::stop::{Stop, run_to_edge, wait};
-use crate::workbench::{open_files, starter};
-
-/// The folders in which the C library looks for a program if `PATH` is not set.
-const DEFAULT_PATH: &str =
-    if cfg!(target_env = "musl") { "/usr/local/bin:/bin:/usr/bin" } else { "/bin:/usr/bin" };
+use crate::workbench::{open_files, search_path, starter};
 
 const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
     .union(Options::PTRACE_O_TRACECLONE)
@@ -71,10 +64,8 @@ pub(super) fn launch(command: &Command, filter: &[[u8; 8]]) -> io::Result<(Child
 /// Returns the stub that becomes the program of a command.
 fn stub_for(command: &Command) -> io::Result<Command> {
     let program = command.get_program();
-    let folders = env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
-
     let mut stub = stub::command()?;
-    stub.arg0(find_program(program, &folders)?).arg(program).args(command.get_args());
+    stub.arg0(search_path::find(program.as_ref())?).arg(program).args(command.get_args());
     for (name, value) in command.get_envs() {
         match value {
             Some(value) => stub.env(name, value),
@@ -86,25 +77,6 @@ fn stub_for(command: &Command) -> io::Result<Command> {
     // Use a separate process group, so that a Ctrl-C in the terminal reaches only the test.
     stub.process_group(0);
     Ok(stub)
-}
-
-/// Returns the path of a program. A name without a slash is the first executable file in the `folders` of a `PATH`.
-fn find_program(program: &OsStr, folders: &OsStr) -> io::Result<PathBuf> {
-    if program.as_encoded_bytes().contains(&b'/') {
-        return Ok(program.into());
-    }
-
-    let is_executable = |path: &Path| path.is_file() && access(path, Access::EXEC_OK).is_ok();
-    let mut errno = libc::ENOENT;
-    for path in env::split_paths(folders).map(|folder| folder.join(program)) {
-        if is_executable(&path) {
-            return Ok(path);
-        }
-        if path.exists() {
-            errno = libc::EACCES;
-        }
-    }
-    Err(io::Error::from_raw_os_error(errno))
 }
 
 /// Makes a system call with each of these arguments in a new stub, and ignores the results.
