@@ -51,8 +51,8 @@ struct Template {
     program: &'static str,
     /// The folder for the sources of further programs, if all exercises share one project.
     programs: Option<&'static str>,
-    /// The command that measures the throughput of an optimised build.
-    bench: &'static str,
+    /// The keys for the optimised build that `bench` measures, if it is another one.
+    bench_keys: &'static str,
     /// The sentence in the README that describes how to switch on retries.
     retry: &'static str,
     /// The example in the README that calls a service.
@@ -93,7 +93,7 @@ impl Language {
                 build: Some("cargo build --target-dir target"),
                 program: "target/debug/{name}",
                 programs: Some("src/bin"),
-                bench: "cargo build --release --target-dir target && messenger bench --bin target/release/{name}",
+                bench_keys: "bench-bin = \"target/release/{name}\"\nbench-build = \"cargo build --release --target-dir target\"\n",
                 retry: "Set `ATTEMPTS` in `src/lib.rs` to 100.",
                 kv: include_str!("new/rust/kv.txt"),
                 ignored: "/target\n/store\n",
@@ -107,7 +107,7 @@ impl Language {
                 build: None,
                 program: "./node.py",
                 programs: None,
-                bench: "messenger bench",
+                bench_keys: "",
                 retry: "Set `RETRY_EVERY` in `node.py` to 0.5.",
                 kv: include_str!("new/python/kv.txt"),
                 ignored: "/store\n",
@@ -125,7 +125,7 @@ impl Language {
                 build: Some("go build"),
                 program: "./{name}",
                 programs: None,
-                bench: "messenger bench",
+                bench_keys: "",
                 retry: "Set `retryEvery` in `main.go` to `500 * time.Millisecond`.",
                 kv: include_str!("new/go/kv.txt"),
                 ignored: "/{name}\n/store\n",
@@ -135,7 +135,7 @@ impl Language {
                 build: None,
                 program: "./node.js",
                 programs: None,
-                bench: "messenger bench",
+                bench_keys: "",
                 retry: "Set `RETRY_EVERY` in `node.js` to 500.",
                 kv: include_str!("new/js/kv.txt"),
                 ignored: "/store\n",
@@ -195,7 +195,7 @@ fn create_node(folder: &Path, lang: Language, args: &NewArgs) -> io::Result<()> 
     let commands = if args.workload {
         "\n".to_owned()
     } else {
-        format!("  messenger test --task 1\n\nTo measure its throughput:\n  {}\n", template.bench)
+        "  messenger test --task 1\n\nTo measure its throughput:\n  messenger bench\n".to_owned()
     };
     print((template.instructions(folder) + &commands).replace("{name}", &name).as_bytes())
 }
@@ -213,7 +213,7 @@ impl Template {
     fn project_file(&self) -> String {
         let build = self.build.map(|build| format!("build = \"{build}\"\n")).unwrap_or_default();
         let programs = self.programs.map(|folder| format!("\n{PROGRAMS_ABOUT}\nprograms = \"{folder}\"\n"));
-        let keys = build + &programs.unwrap_or_default();
+        let keys = build + self.bench_keys + &programs.unwrap_or_default();
         include_str!("new/messenger.toml.txt").replace("{bin}", self.program).replace("{build}", &keys)
     }
 
@@ -237,7 +237,6 @@ impl Template {
             )
             .replace("{builds}", &builds)
             .replace("{kv}", self.kv.trim_end())
-            .replace("{bench}", self.bench)
             .replace("{retry}", self.retry)
     }
 

@@ -50,7 +50,7 @@ impl WorkbenchCommand {
             Self::Explore(args) => explore::run(args, line),
             Self::Logs(args) => logs::run(&args).map(|()| ExitCode::SUCCESS),
             Self::Merge(args) => explore::merge::run(&args, line),
-            Self::Bench(args) => bench::run(&args, line.own, line.programs()),
+            Self::Bench(args) => bench::run(&args, line),
             Self::Grade(args) => grade::run(&args, line),
             Self::Clean(args) => clean::run(&args).map(|()| ExitCode::SUCCESS),
             Self::Check(args) => check::run(&args),

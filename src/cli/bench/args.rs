@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use clap::Args;
 
+use super::requests;
 use crate::args::{seconds, size, whole_number};
 use crate::cli::job::options::{OneOf, program};
+use crate::cli::job::test::Job;
+use crate::cli::job::{self, task};
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::StoreArgs;
-use crate::workbench::bench::{ECHO_SIZES, Load, MaxSlowdown, Mix, Settings};
+use crate::workbench::bench::{ECHO_SIZES, Load, MaxSlowdown, Mix, Settings, Source};
 use crate::workbench::environment::settings::Topology;
 
 /// Maximum uses of `--against`. The chart has a colour for each program.
@@ -36,6 +39,15 @@ pub(crate) struct BenchArgs {
     /// Number of nodes; Messenger routes their messages without delay
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = whole_number::<usize>(1..=NODES_MAX))]
     node_count: usize,
+    /// Measure an exercise of gossip-glomers, such as 3e: its workload, its nodes and its share of reads
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "node_count", "requests"])]
+    task: Option<String>,
+    /// Send the bodies in this file of JSON lines in a loop, or the requests of a trace or a journal; "$unique" and "$1..5" become numbers
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "size"])]
+    requests: Option<PathBuf>,
+    /// Give each node an empty data folder, as a test does, so that the figures include the disk
+    #[arg(long)]
+    pub(super) disk: bool,
     /// Another node to measure in turns: a program, or a command in quotes; repeatable
     #[arg(long, value_name = "PROGRAM", value_parser = command_line)]
     pub(super) against: Vec<CommandLine>,
@@ -90,6 +102,8 @@ Examples:
   messenger bench --bin ./node --against 'python3 node.py' --flood
   messenger bench --bin ./new --against ./old --max-slowdown 5
   messenger bench -w broadcast --bin ./node --node-count 3 --flood
+  messenger bench --bin ./node --task 3e
+  messenger bench --bin ./node --requests requests.jsonl --disk
   messenger bench --bin ./node --rate 1000,10000 --json
   messenger bench --bin ./node --flood --flamegraph
 
@@ -102,8 +116,13 @@ pub(super) struct CommandLine {
 }
 
 impl BenchArgs {
-    pub(super) fn settings(&self) -> io::Result<Settings> {
-        if self.size.is_some() && self.workload != Mix::Echo {
+    pub(super) fn settings(&self, line: &job::command_line::CommandLine<'_>) -> io::Result<Settings> {
+        let (mix, count, source) = match (&self.task, &self.requests) {
+            (Some(name), _) => of_task(name, line)?,
+            (_, Some(file)) => (self.workload, self.node_count, Source::File(requests::read(file)?.into())),
+            (None, None) => (self.workload, self.node_count, Source::Mix),
+        };
+        if self.size.is_some() && mix != Mix::Echo {
             return Err(invalid("--size: only the workload echo supports it"));
         }
         if self.flamegraph && !cfg!(target_os = "linux") {
@@ -124,7 +143,6 @@ impl BenchArgs {
             )));
         }
 
-        let count = self.node_count;
         let loads = self.loads()?;
         let default_rounds = match (others, count) {
             (0, _) => 1,
@@ -136,8 +154,9 @@ impl BenchArgs {
             _ => 10,
         };
         Ok(Settings {
-            mix: self.workload,
-            rpcs: self.workload.workload().rpcs(),
+            mix,
+            source,
+            rpcs: mix.workload().rpcs(),
             echo_size: self.size.unwrap_or(*ECHO_SIZES.start()),
             neighbours: (0..count).map(|node| Topology::default().neighbours(node, count)).collect(),
             loads,
@@ -160,6 +179,16 @@ impl BenchArgs {
         }
         Ok(loads)
     }
+}
+
+/// Returns the workload and the number of nodes of an exercise.
+fn of_task(name: &str, line: &job::command_line::CommandLine<'_>) -> io::Result<(Mix, usize, Source)> {
+    let [task] = task::select(&[name.to_owned()])?[..] else {
+        return Err(invalid(format!("--task {name}: found several tasks, expected one such as 3e")));
+    };
+    let plan = Job::new(task::flags(task, line)?, line)?.plan;
+    let mix = Mix::ALL.into_iter().find(|mix| mix.workload().name() == plan.workload.name());
+    Ok((mix.expect("each exercise has a mix"), plan.settings.nodes, Source::Task))
 }
 
 fn mixes() -> OneOf<Mix> {

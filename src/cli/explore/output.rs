@@ -142,7 +142,7 @@ impl<'a> Output<'a> {
         run: &Run,
         size: Size<'_>,
     ) -> io::Result<(References, Text)> {
-        let folder = self.store.create_report(run.world.workload())?;
+        let folder = self.store.create_report(run.world.workload().name())?;
         let command = self.command_for(&folder.join("plan.json"));
         let description = self.program.describe();
 

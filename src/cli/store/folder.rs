@@ -14,7 +14,6 @@ use crate::cli::print::terminal::{print_error, print_note};
 use crate::workbench::report::runs::write_index;
 use crate::workbench::report::temporary;
 use crate::workbench::text::format::with_path;
-use crate::workbench::workload::Workload;
 
 /// The folder of a store that has a further store for each submission of a grade.
 pub(in crate::cli) const SUBMISSIONS: &str = "submissions";
@@ -67,10 +66,10 @@ impl Store {
 
     /// Creates `store/echo/20261122T142536.123` with a folder for logs. A second test in the same millisecond gets
     /// `20261122T142536.123-2`.
-    pub(in crate::cli) fn create_report(&self, workload: &dyn Workload) -> io::Result<PathBuf> {
+    pub(in crate::cli) fn create_report(&self, workload: &str) -> io::Result<PathBuf> {
         self.create()?;
         let time = report_time();
-        let parent = self.path.join(workload.name());
+        let parent = self.path.join(workload);
         fs::create_dir_all(&parent).map_err(with_path(&parent))?;
 
         let mut folder = parent.join(&time);
@@ -200,13 +199,12 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::workbench::workload::echo::Echo;
 
     #[test]
     fn tests_of_the_same_millisecond_have_different_folders() {
         let store =
             Store::new(&std::env::temp_dir().join(format!("messenger-folders-{}", std::process::id())));
-        let folders: BTreeSet<_> = (0..100).map(|_| store.create_report(&Echo).unwrap()).collect();
+        let folders: BTreeSet<_> = (0..100).map(|_| store.create_report("echo").unwrap()).collect();
         fs::remove_dir_all(store.path).unwrap();
         let has_second = folders.iter().any(|folder| folder.to_str().unwrap().ends_with("-2"));
         assert!(folders.len() == 100 && has_second, "{folders:?}");

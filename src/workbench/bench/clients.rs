@@ -43,6 +43,8 @@ pub(super) enum Purpose {
 /// A correct response.
 #[derive(Clone, Copy)]
 pub(super) struct Response {
+    /// The type of its request.
+    pub kind: &'static str,
     pub latency: Duration,
     /// The code of an error that the workload allows, such as that of a failed `cas`.
     pub error: Option<ErrorCode>,
@@ -140,14 +142,19 @@ impl Clients {
             return Err(MessageError::WrongClient { expected: expected.clone() });
         }
 
+        let is_init = ptr::eq(rpc, &raw const INIT);
+        let response = Response { kind: rpc.request, latency, error: None, lacks_writes: false };
+        let is_of_script = self.traffic.has_script() && !is_init;
+        if is_of_script && message.body.kind != "error" {
+            return Ok(response);
+        }
         match rpc.read(&message.body).map_err(|malformed| MessageError::Malformed(malformed.0))? {
             Ok(reply) => {
                 self.traffic.handle_reply(msg_id, reply)?;
-                let lacks_writes = is_check && !self.traffic.written().is_in(reply);
-                Ok(Response { latency, error: None, lacks_writes })
+                Ok(Response { lacks_writes: is_check && !self.traffic.written().is_in(reply), ..response })
             }
-            Err(error) if !ptr::eq(rpc, &raw const INIT) && self.allows(rpc, error.code) => {
-                Ok(Response { latency, error: Some(error.code), lacks_writes: is_check })
+            Err(error) if is_of_script || (!is_init && self.allows(rpc, error.code)) => {
+                Ok(Response { error: Some(error.code), lacks_writes: is_check, ..response })
             }
             Err(error) => Err(MessageError::UnexpectedError { expected: rpc.reply, code: error.code }),
         }

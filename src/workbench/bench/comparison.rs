@@ -2,6 +2,8 @@
 //!
 //! The two turns of a round are close in time, so their ratio cancels a drift of the machine. The result is the geometric mean
 //! of these ratios. Its interval is Student's t interval of their logarithms.
+//!
+//! The JSON divides the other program by the first one. Each sentence and picture describes the first one, so it has the inverse.
 
 use serde::Serialize;
 use statrs::distribution::{ContinuousCDF as _, StudentsT};
@@ -10,10 +12,10 @@ use statrs::statistics::Statistics as _;
 use super::figures::{LoadFigures, ProgramFigures};
 use super::measurement::Round;
 use super::settings::Load;
-use crate::workbench::text::format::{counted, significant};
+use crate::workbench::text::format::{counted, list, significant};
 
-/// The quantile of a two-sided interval of 95 %.
-const QUANTILE: f64 = 0.975;
+/// The chance that an interval of 95 % misses the true ratio.
+pub(super) const RISK: f64 = 0.05;
 
 /// The shares of errors of equal programs differ by less than this.
 const ERROR_SHARE_MARGIN: f64 = 0.05;
@@ -25,6 +27,9 @@ const LONG_ROUND_MARGIN: f64 = 1.1;
 #[derive(Serialize)]
 pub(super) struct Comparison {
     pub program: String,
+    /// The position of that program among all.
+    #[serde(skip)]
+    pub number: usize,
     #[serde(flatten)]
     pub load: Load,
     pub rounds: usize,
@@ -56,15 +61,39 @@ pub(super) struct Ratio {
 pub(super) fn compare(programs: &[ProgramFigures]) -> Vec<Comparison> {
     let Some((first, others)) = programs.split_first() else { return Vec::new() };
     let mut comparisons = Vec::new();
-    for other in others {
+    for (number, other) in (1..).zip(others) {
         let shared = other.loads.iter().zip(&first.loads).filter(|(figures, base)| figures.load == base.load);
-        comparisons.extend(shared.map(|(figures, base)| Comparison::new(&other.program, figures, base)));
+        comparisons
+            .extend(shared.map(|(figures, base)| Comparison::new(&other.program, number, figures, base)));
     }
     comparisons
 }
 
+/// Returns the one conclusion of a run, which is about CPU time. `first` is the name of the first program.
+///
+/// The comparisons share the [`RISK`], so that equal programs differ in one of 20 runs with any number of loads.
+#[expect(clippy::cast_precision_loss, reason = "there are few loads")]
+pub(super) fn conclusion(first: &str, comparisons: &[Comparison]) -> String {
+    let mut differences = Vec::new();
+    for Comparison { program, load, cpu_us_per_message: cpu, .. } in comparisons {
+        let Some([low, high]) =
+            cpu.as_ref().and_then(|cpu| cpu.interval_with(RISK / comparisons.len() as f64))
+        else {
+            return "unknown: it needs the CPU time of each program in two rounds or more".to_owned();
+        };
+        if !(low..=high).contains(&1.0) {
+            let side = if high < 1.0 { "more" } else { "less" };
+            differences.push(format!("{side} CPU time than {program} ({load})"));
+        }
+    }
+    if differences.is_empty() {
+        return "no difference was measured in CPU time".to_owned();
+    }
+    format!("{first} needs {}", list(differences))
+}
+
 impl Comparison {
-    fn new(program: &str, figures: &LoadFigures, base: &LoadFigures) -> Self {
+    fn new(program: &str, number: usize, figures: &LoadFigures, base: &LoadFigures) -> Self {
         let ratio = |figure: fn(&Round) -> Option<f64>| {
             let pairs = figures.rounds.iter().zip(&base.rounds);
             Ratio::new(
@@ -75,6 +104,7 @@ impl Comparison {
         let long_round = figures.long_round_cpu_us.zip(base.long_round_cpu_us).map(|(own, base)| own / base);
         Self {
             program: program.to_owned(),
+            number,
             load: figures.load,
             rounds: figures.rounds.len(),
             messages_per_second: ratio(|round| Some(round.throughput())),
@@ -88,8 +118,8 @@ impl Comparison {
         }
     }
 
-    /// Returns a sentence for each ratio. `unit` is that of [`ProgramFigures::unit`].
-    pub(super) fn sentences(&self, unit: &str) -> Vec<String> {
+    /// Returns a sentence about the `first` program for each ratio. `unit` is that of [`ProgramFigures::unit`].
+    pub(super) fn sentences(&self, first: &str, unit: &str) -> Vec<String> {
         let ratios = [
             (&self.messages_per_second, format!("{unit}s/s")),
             (&self.cpu_us_per_message, format!("CPU/{unit}")),
@@ -97,13 +127,16 @@ impl Comparison {
         ];
         let sentence = |(ratio, name): (&Option<Ratio>, String)| {
             let ratio = ratio.as_ref()?;
-            let start = format!("{}: {} has {} × the {name}", self.load, self.program, factor(ratio.mean));
+            let start = format!("{}: {} has {} × the {name}", self.load, first, factor(ratio.mean.recip()));
             let Some([low, high]) = ratio.interval else {
                 return Some(format!("{start} (an interval needs two rounds or more)"));
             };
-            let end = if (low..=high).contains(&1.0) { ": no difference was measured" } else { "" };
             let rounds = counted(self.rounds, "round");
-            Some(format!("{start} (95 % interval: {} to {}, {rounds}){end}", factor(low), factor(high)))
+            Some(format!(
+                "{start} (95 % interval: {} to {}, {rounds})",
+                factor(high.recip()),
+                factor(low.recip())
+            ))
         };
         let caveat =
             self.backlog.then(|| format!("{}: a backlog remained, so these ratios can mislead", self.load));
@@ -112,8 +145,8 @@ impl Comparison {
                 "{}: in one longer round, {} has {} × the CPU/{unit}, so the short rounds can mislead; use fewer --rounds, or \
                  a longer --time-limit",
                 self.load,
-                self.program,
-                factor(ratio)
+                first,
+                factor(ratio.recip())
             )
         });
         ratios.into_iter().filter_map(sentence).chain(caveat).chain(long_round).collect()
@@ -132,18 +165,21 @@ fn error_share(figures: &LoadFigures) -> f64 {
 
 impl Ratio {
     /// Returns `None` if a figure of a round is zero.
-    #[expect(clippy::cast_precision_loss, reason = "there are few rounds")]
     pub(super) fn new(rounds: Vec<f64>) -> Option<Self> {
         if !rounds.iter().all(|ratio| ratio.is_normal()) {
             return None;
         }
-        let logarithms = || rounds.iter().map(|ratio| ratio.ln());
-        let (mean, count) = (logarithms().mean(), rounds.len() as f64);
-        let interval = StudentsT::new(0.0, 1.0, count - 1.0).ok().map(|distribution| {
-            let margin = distribution.inverse_cdf(QUANTILE) * logarithms().std_dev() / count.sqrt();
-            [(mean - margin).exp(), (mean + margin).exp()]
-        });
-        Some(Self { mean: mean.exp(), interval, rounds })
+        let ratio = Self { mean: rounds.iter().geometric_mean(), interval: None, rounds };
+        Some(Self { interval: ratio.interval_with(RISK), ..ratio })
+    }
+
+    /// Returns the bounds of the interval that misses the true ratio with this chance. `None` after one round.
+    #[expect(clippy::cast_precision_loss, reason = "there are few rounds")]
+    pub(super) fn interval_with(&self, risk: f64) -> Option<[f64; 2]> {
+        let count = self.rounds.len() as f64;
+        let quantile = StudentsT::new(0.0, 1.0, count - 1.0).ok()?.inverse_cdf(1.0 - risk / 2.0);
+        let margin = (quantile * self.rounds.iter().map(|ratio| ratio.ln()).std_dev() / count.sqrt()).exp();
+        Some([self.mean / margin, self.mean * margin])
     }
 
     /// Whether another ratio is clearly above or below those of all rounds.
@@ -157,6 +193,23 @@ impl Ratio {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Comparison {
+        pub(in crate::workbench::bench) fn of_cpu(ratios: Vec<f64>) -> Self {
+            Self {
+                program: "other".to_owned(),
+                number: 1,
+                load: Load::Flood,
+                rounds: ratios.len(),
+                messages_per_second: None,
+                cpu_us_per_message: Ratio::new(ratios),
+                median_latency: None,
+                backlog: false,
+                long_round_cpu_ratio: None,
+                has_more_errors: false,
+            }
+        }
+    }
 
     /// The logarithms are 1, 2 and 3, so the deviation is 1. Tables of Student's t have 4.303 for two degrees of freedom.
     #[test]
@@ -179,6 +232,19 @@ mod tests {
         };
         let count = (0..2000).filter(|_| contains()).count();
         assert!((1870..1930).contains(&count), "{count}");
+    }
+
+    #[test]
+    fn equal_programs_differ_in_about_one_of_20_runs_with_many_loads() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let mut load = || Comparison::of_cpu((0..5).map(|_| (rng.f64() - rng.f64()).exp()).collect());
+        let differs = |_: &usize| conclusion("a", &[(); 7].map(|()| load())).contains("needs");
+        let count = (0..400).filter(differs).count();
+        assert!((10..36).contains(&count), "{count}");
+
+        let slower = [Comparison::of_cpu(vec![0.5, 0.51, 0.52])];
+        assert_eq!(conclusion("a", &slower), "a needs more CPU time than other (flood)");
+        assert!(slower[0].sentences("a", "message")[0].starts_with("flood: a has 1.96 × the CPU/message"));
     }
 
     #[test]

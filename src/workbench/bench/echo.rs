@@ -30,7 +30,13 @@ pub fn measure_echo(name: &str, node: &Path, time_limit: Duration) -> io::Result
         shows_stderr: false,
     };
 
-    let candidate = Candidate { name: name.to_owned(), program, flamegraph: None };
+    let candidate = Candidate {
+        name: name.to_owned(),
+        program,
+        flamegraph: None,
+        has_disk: false,
+        is_debug_build: false,
+    };
     let outcome = rounds::run(&[candidate], &settings, &NoObserver, |_| false);
     // The text of a failure has the last lines of the log.
     let _ = fs::remove_dir_all(folder);

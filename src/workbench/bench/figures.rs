@@ -9,11 +9,13 @@
 //! The machine *was busy* if over 1 % of the requests of an open loop were over 1 ms late, although the node could accept
 //! them and the driver was not the limit.
 
+use std::collections::BTreeMap;
+
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::measurement::{Measurement, Round};
-use super::settings::Load;
+use super::measurement::{Measurement, Round, TypeMeasurement};
+use super::settings::{Candidate, Load};
 
 #[derive(Serialize)]
 pub(crate) struct ProgramFigures {
@@ -24,8 +26,23 @@ pub(crate) struct ProgramFigures {
     pub stderr_lines_per_request: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignored_options: Option<String>,
+    pub disk: Disk,
+    /// Whether the program is in the folder of Cargo's debug builds.
+    pub debug_build: bool,
     pub loads: Vec<LoadFigures>,
     pub flamegraph: Option<Flamegraph>,
+}
+
+/// Whether the figures include writes to the disk.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Disk {
+    NoFolder,
+    /// The nodes have left their data folders empty.
+    Unused,
+    /// The data folders are on a file system in memory.
+    InMemory,
+    Included,
 }
 
 #[derive(Serialize)]
@@ -36,6 +53,9 @@ pub(crate) struct LoadFigures {
     pub responses: u64,
     pub errors: u64,
     pub unfinished: u64,
+    /// The measured time of all rounds.
+    pub time_ms: f64,
+    pub types: Vec<TypeFigures>,
     pub messages_per_second: Spread,
     pub cpu_us_per_message: Option<Spread>,
     pub driver_cpu_us_per_message: Spread,
@@ -62,6 +82,17 @@ pub(crate) struct LoadFigures {
     pub latency_nanos: Histogram<u64>,
 }
 
+/// The responses to one type of request under one load.
+#[derive(Serialize)]
+pub(crate) struct TypeFigures {
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    pub responses: u64,
+    /// The number of errors with each code.
+    pub errors: BTreeMap<i64, u64>,
+    pub latency_us: Percentiles,
+}
+
 /// The work of a cluster for each operation of any client.
 ///
 /// The figures are means over the rounds. Each round can have another leader, whose work a median would hide.
@@ -85,7 +116,7 @@ pub(crate) struct NodeFigures {
 }
 
 /// The result of profiling one program.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(crate) struct Flamegraph {
     /// The name of the picture in the folder of the report. `None` without samples.
     pub file: Option<String>,
@@ -97,6 +128,26 @@ pub(crate) struct Flamegraph {
     pub samples: usize,
     /// What the picture lacks, and the remedies.
     pub notes: Vec<String>,
+    pub owners: Owners,
+    /// The functions with the most samples of their own, from the highest down.
+    pub hottest: Vec<Function>,
+    /// For a program of `--against`: the functions for which the first program clearly needs more or less CPU time.
+    pub changed: Vec<Function>,
+}
+
+/// The samples in each kind of code. The standard library counts for its caller.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(crate) struct Owners {
+    pub program: usize,
+    pub library: usize,
+    pub kernel: usize,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Function {
+    pub name: String,
+    /// Its share of the program's CPU time, or the change of its time as a share of that.
+    pub percent: f64,
 }
 
 /// A figure over all rounds.
@@ -114,6 +165,38 @@ pub(crate) struct Percentiles {
     pub p99: f64,
     pub p999: f64,
     pub max: f64,
+    /// The number of latencies.
+    #[serde(skip)]
+    count: u64,
+}
+
+impl Disk {
+    /// `has_written` is whether a node has written a file in its data folder.
+    pub(super) fn of(candidate: &Candidate, has_written: bool) -> Self {
+        /// The type of a tmpfs in `statfs(2)`.
+        const TMPFS: i128 = 0x0102_1994;
+
+        let is_in_memory = || {
+            rustix::fs::statfs(&candidate.program.data).is_ok_and(|system| i128::from(system.f_type) == TMPFS)
+        };
+        match (has_written, candidate.has_disk) {
+            (true, _) if is_in_memory() => Self::InMemory,
+            (true, _) => Self::Included,
+            (false, true) => Self::Unused,
+            (false, false) => Self::NoFolder,
+        }
+    }
+}
+
+impl TypeFigures {
+    fn new(TypeMeasurement { kind, errors, latency_nanos }: &TypeMeasurement) -> Self {
+        Self {
+            kind,
+            responses: latency_nanos.len(),
+            errors: errors.clone(),
+            latency_us: Percentiles::new(latency_nanos),
+        }
+    }
 }
 
 impl ProgramFigures {
@@ -129,6 +212,8 @@ impl ProgramFigures {
             peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),
             stderr_lines_per_request: stderr_lines as f64 / responses as f64,
             ignored_options: measurements.iter().find_map(|measurement| measurement.ignored_options.clone()),
+            disk: Disk::NoFolder,
+            debug_build: false,
             loads,
             flamegraph: None,
         }
@@ -146,7 +231,9 @@ impl ProgramFigures {
 
 impl LoadFigures {
     fn new(measurement: &Measurement) -> Self {
-        let Measurement { load, errors, unfinished, late, blocked, .. } = *measurement;
+        let Measurement { load, unfinished, late, blocked, .. } = *measurement;
+        let mut types: Vec<_> = measurement.types.iter().map(TypeFigures::new).collect();
+        types.sort_by_key(|figures| figures.kind);
         let rounds = || measurement.rounds.iter();
         let responses = rounds().map(|round| round.responses).sum();
         let throughput = Spread::new(rounds().map(Round::throughput).collect());
@@ -167,8 +254,10 @@ impl LoadFigures {
         Self {
             load,
             responses,
-            errors,
+            errors: types.iter().flat_map(|figures| figures.errors.values()).sum(),
             unfinished,
+            time_ms: rounds().map(|round| round.elapsed.as_secs_f64() * 1e3).sum(),
+            types,
             messages_per_second: throughput,
             cpu_us_per_message: node_cpu.collect::<Option<_>>().map(Spread::new),
             driver_cpu_us_per_message: Spread::new(driver_cpu.collect()),
@@ -246,7 +335,14 @@ impl Percentiles {
     #[expect(clippy::cast_precision_loss, reason = "latencies are below 2^53 nanoseconds")]
     fn new(nanos: &Histogram<u64>) -> Self {
         let micros = |quantile| nanos.value_at_quantile(quantile) as f64 / 1e3;
-        Self { p50: micros(0.5), p90: micros(0.9), p99: micros(0.99), p999: micros(0.999), max: micros(1.0) }
+        let [p50, p90, p99, p999, max] = [0.5, 0.9, 0.99, 0.999, 1.0].map(micros);
+        Self { p50, p90, p99, p999, max, count: nanos.len() }
+    }
+
+    /// Returns p50, p90, p99, p99.9 and the maximum. A percentile needs enough latencies for one of them to be above it.
+    pub(super) fn measured(self) -> [Option<f64>; 5] {
+        [(self.p50, 2), (self.p90, 10), (self.p99, 100), (self.p999, 1000), (self.max, 1)]
+            .map(|(micros, count_min)| (self.count >= count_min).then_some(micros))
     }
 }
 

@@ -1,6 +1,8 @@
 //! The counters of one load.
 
+use std::collections::BTreeMap;
 use std::ops::AddAssign;
+use std::ptr;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -18,8 +20,8 @@ pub(super) struct Measurement {
     pub rounds: Vec<Round>,
     /// The round that is running.
     pub current: Round,
-    /// Responses that are errors which the workload allows.
-    pub errors: u64,
+    /// The responses of all rounds, by the type of their request.
+    pub types: Vec<TypeMeasurement>,
     /// Requests that were still queued when an overloaded node was stopped.
     pub unfinished: u64,
     /// Requests that the driver sent late, although the node had room for them.
@@ -44,6 +46,13 @@ pub(super) struct Measurement {
     pub current_latency_nanos: Histogram<u64>,
 }
 
+pub(super) struct TypeMeasurement {
+    pub kind: &'static str,
+    /// The number of allowed errors with each code.
+    pub errors: BTreeMap<i64, u64>,
+    pub latency_nanos: Histogram<u64>,
+}
+
 #[derive(Clone, Default)]
 pub(crate) struct Round {
     pub responses: u64,
@@ -60,12 +69,11 @@ pub(crate) struct Round {
 
 impl Measurement {
     pub(super) fn new(load: Load) -> Self {
-        let histogram = || Histogram::new_with_max(LATENCY_NANOS_MAX, 3).expect("the bounds are valid");
         Self {
             load,
             rounds: Vec::new(),
             current: Round::default(),
-            errors: 0,
+            types: Vec::new(),
             unfinished: 0,
             late: 0,
             blocked: 0,
@@ -83,8 +91,22 @@ impl Measurement {
 
     pub(super) fn record_response(&mut self, response: Response) {
         self.current.responses += 1;
-        self.errors += u64::from(response.error.is_some());
         self.record_latency(response.latency, 1);
+
+        // Each type has one `Rpc`, so its address finds it.
+        let index =
+            self.types.iter().position(|known| ptr::eq(known.kind, response.kind)).unwrap_or_else(|| {
+                self.types.push(TypeMeasurement {
+                    kind: response.kind,
+                    errors: BTreeMap::new(),
+                    latency_nanos: histogram(),
+                });
+                self.types.len() - 1
+            });
+        self.types[index].latency_nanos.saturating_record(nanos(response.latency));
+        if let Some(code) = response.error {
+            *self.types[index].errors.entry(code.0).or_default() += 1;
+        }
     }
 
     /// Records requests without a response. The percentiles would be too low without the time that they have waited.
@@ -101,9 +123,16 @@ impl Measurement {
     }
 
     fn record_latency(&mut self, latency: Duration, count: u64) {
-        let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-        self.current_latency_nanos.saturating_record_n(nanos, count);
+        self.current_latency_nanos.saturating_record_n(nanos(latency), count);
     }
+}
+
+fn histogram() -> Histogram<u64> {
+    Histogram::new_with_max(LATENCY_NANOS_MAX, 3).expect("the bounds are valid")
+}
+
+fn nanos(latency: Duration) -> u64 {
+    u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]

@@ -27,6 +27,7 @@ mod process;
 #[cfg(feature = "cli")]
 mod report;
 mod rounds;
+mod script;
 mod session;
 mod settings;
 #[cfg(feature = "cli")]
@@ -44,6 +45,7 @@ pub(crate) use self::{
     flamegraph::missing_symbols,
     mix::{ECHO_SIZES, Mix},
     report::Report,
-    settings::{Candidate, Load, Observer, Settings},
+    script::{Part, Script, Template},
+    settings::{Candidate, Load, Observer, Settings, Source},
     slowdown::MaxSlowdown,
 };

@@ -53,11 +53,13 @@ pub(super) struct Process<'a> {
 }
 
 /// Starts a node as it runs outside a test.
-pub(super) fn spawn(program: &Program, node: usize) -> io::Result<Running> {
+pub(super) fn spawn(program: &Program, node: usize, has_disk: bool) -> io::Result<Running> {
     let mut command = program.command(node)?;
-    // With these variables, nodes of this crate wait for the disk, and write the lines of `state!` and `agree!`.
-    command.env_remove("MESSENGER_DATA").env_remove(WORKBENCH);
-    command.env(IN_MEMORY, "1");
+    // With this variable, nodes of this crate write the lines of `state!` and `agree!`.
+    command.env_remove(WORKBENCH);
+    if !has_disk {
+        command.env_remove("MESSENGER_DATA").env(IN_MEMORY, "1");
+    }
     program.spawn_command(command, Running::OUTSIDE_TEST)
 }
 

@@ -1,10 +1,11 @@
 //! Divides the time of a benchmark among programs, rounds and loads.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use super::error::{Error, Failure, NodeError};
-use super::figures::ProgramFigures;
+use super::figures::{Disk, ProgramFigures};
 use super::flamegraph::Profiler;
 use super::measurement::{Measurement, Round};
 use super::process::{self, Process};
@@ -46,13 +47,13 @@ pub(super) fn run(
     let mut order: Vec<_> = (0..runners.len()).collect();
     loop {
         for _ in 0..settings.rounds {
+            // The speed of a machine can drift or have a rhythm, so any fixed order can favour one program.
+            fastrand::shuffle(&mut order);
             for &index in &order {
                 if let Some(failure) = runners[index].try_turn(settings.time_limit / settings.rounds)? {
                     return Ok(Err(failure));
                 }
             }
-            // If the speed of the machine drifts, a fixed order would favour one program.
-            order.reverse();
         }
         if !needs_more(&runners.iter().map(Runner::figures).collect::<Vec<_>>()) {
             break;
@@ -60,17 +61,28 @@ pub(super) fn run(
     }
 
     let mut programs = runners.iter_mut().map(Runner::finish).collect::<io::Result<Vec<_>>>()?;
-    if runners.len() > 1 && settings.rounds > LONG_ROUND_DIVISOR && !settings.loads.is_empty() {
-        for (runner, program) in runners.iter_mut().zip(&mut programs) {
-            if let Some(failure) = runner.try_turn(settings.time_limit / LONG_ROUND_DIVISOR)? {
-                return Ok(Err(failure));
-            }
-            for (figures, measurement) in program.loads.iter_mut().zip(&runner.measurements) {
-                figures.long_round_cpu_us = measurement.rounds.last().and_then(Round::cpu_micros);
-            }
+    let has_long_round =
+        runners.len() > 1 && settings.rounds > LONG_ROUND_DIVISOR && !settings.loads.is_empty();
+    let failure = if has_long_round { run_long_round(&mut runners, &mut programs)? } else { None };
+    Ok(failure.map_or(Ok(programs), Err))
+}
+
+/// Gives each program one long turn, and adds its CPU times to the figures. Returns the failure of a node.
+fn run_long_round(
+    runners: &mut [Runner<'_>],
+    programs: &mut [ProgramFigures],
+) -> io::Result<Option<Failure>> {
+    let mut turns: Vec<_> = runners.iter_mut().zip(programs).collect();
+    fastrand::shuffle(&mut turns);
+    for (runner, program) in turns {
+        if let Some(failure) = runner.try_turn(runner.settings.time_limit / LONG_ROUND_DIVISOR)? {
+            return Ok(Some(failure));
+        }
+        for (figures, measurement) in program.loads.iter_mut().zip(&runner.measurements) {
+            figures.long_round_cpu_us = measurement.rounds.last().and_then(Round::cpu_micros);
         }
     }
-    Ok(Ok(programs))
+    Ok(None)
 }
 
 /// Measures one candidate.
@@ -83,6 +95,8 @@ struct Runner<'a> {
     profiler: Option<Profiler<'a>>,
     /// One for each stage that has started.
     measurements: Vec<Measurement>,
+    /// Whether a node has written a file in its data folder.
+    has_written: bool,
 }
 
 impl<'a> Runner<'a> {
@@ -93,7 +107,15 @@ impl<'a> Runner<'a> {
         let logs = logs.collect::<io::Result<_>>()?;
         let start_profiler = |picture| Profiler::start(candidate, picture, settings, observer);
         let profiler = candidate.flamegraph.as_deref().map(start_profiler).transpose()?;
-        Ok(Self { candidate, settings, observer, logs, profiler, measurements: Vec::new() })
+        Ok(Self {
+            candidate,
+            settings,
+            observer,
+            logs,
+            profiler,
+            measurements: Vec::new(),
+            has_written: false,
+        })
     }
 
     /// Takes a turn of this length. Returns the failure of a node.
@@ -105,14 +127,13 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Runs all stages once. If a stage of a single node takes too long, the later ones are shorter.
+    /// Runs all stages once. Each gets its share of the length, even if an earlier one has taken longer.
     fn take_turn(&mut self, length: Duration) -> Result<(), Error> {
         let Self { candidate, settings, observer, .. } = *self;
         let stages = stages(settings);
         let mut session =
             start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.logs)?;
-        let mut time_left = length;
-        let end_of_turn = Instant::now() + time_left;
+        let all_shares: u32 = stages.iter().map(Stage::shares).sum();
 
         for (index, stage) in stages.iter().enumerate() {
             if index == self.measurements.len() {
@@ -121,36 +142,33 @@ impl<'a> Runner<'a> {
             let measurement = &mut self.measurements[index];
             observer.on_load(candidate, measurement.load);
 
-            let shares_left: u32 = stages[index..].iter().map(Stage::shares).sum();
-            let planned = time_left * stage.shares() / shares_left;
+            let planned = length * stage.shares() / all_shares;
             let mut duration = planned;
-            let end_of_stage = Instant::now() + duration;
+            let mut spent = Duration::ZERO;
             loop {
                 if session.is_exhausted() {
                     drop(session);
                     session =
                         start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.logs)?;
                 }
+                let started = Instant::now();
                 match &mut self.profiler {
                     Some(profiler) => profiler.record(|| session.measure(duration, measurement))?,
                     None => session.measure(duration, measurement)?,
                 }
 
-                duration = time_until(end_of_stage);
+                spent += started.elapsed();
+                duration = planned.saturating_sub(spent);
                 if duration.is_zero() || !session.is_exhausted() {
                     break;
                 }
             }
 
             measurement.finish_round();
-            // The wait for a quiet cluster could take the time of all later stages.
-            time_left = if settings.node_count() > 1 {
-                time_left.saturating_sub(planned)
-            } else {
-                time_until(end_of_turn)
-            };
         }
-        session.idle(LINGER_TIME)
+        session.idle(LINGER_TIME)?;
+        self.has_written |= has_files(&candidate.program.data);
+        Ok(())
     }
 
     fn figures(&self) -> ProgramFigures {
@@ -160,6 +178,8 @@ impl<'a> Runner<'a> {
     /// Returns the figures, and draws the flamegraph of a profiled program.
     fn finish(&mut self) -> io::Result<ProgramFigures> {
         let mut figures = self.figures();
+        figures.disk = Disk::of(self.candidate, self.has_written);
+        figures.debug_build = self.candidate.is_debug_build;
         if let Some(profiler) = self.profiler.take() {
             self.observer.on_flamegraph(self.candidate);
             figures.flamegraph = Some(profiler.finish()?);
@@ -233,8 +253,10 @@ fn start_session<'a>(
 ) -> Result<Session<'a>, Error> {
     remove_data(candidate);
     let start = |(node, log)| {
-        let running =
-            profiler.map_or_else(|| process::spawn(&candidate.program, node), |perf| perf.spawn(node))?;
+        let running = profiler.map_or_else(
+            || process::spawn(&candidate.program, node, candidate.has_disk),
+            |perf| perf.spawn(node),
+        )?;
         Process::new(node, running, log)
     };
     let processes = logs.iter_mut().enumerate().map(start).collect::<io::Result<_>>()?;
@@ -246,8 +268,10 @@ fn remove_data(candidate: &Candidate) {
     let _ = fs::remove_dir_all(&candidate.program.data);
 }
 
-fn time_until(deadline: Instant) -> Duration {
-    deadline.saturating_duration_since(Instant::now())
+/// Whether the data folder of a node has an entry.
+fn has_files(data: &Path) -> bool {
+    let folders = fs::read_dir(data).into_iter().flatten().flatten();
+    folders.flat_map(|folder| fs::read_dir(folder.path())).any(|mut files| files.next().is_some())
 }
 
 fn round_to_two_digits(value: f64) -> f64 {

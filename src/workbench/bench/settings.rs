@@ -1,12 +1,14 @@
 //! The inputs of a benchmark.
 
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use serde::Serialize;
 
 use super::mix::Mix;
+use super::script::Script;
 use crate::workbench::driver::program::Program;
 use crate::workbench::text::format::{brief, thousands};
 use crate::workbench::workload::Rpc;
@@ -14,6 +16,7 @@ use crate::workbench::workload::Rpc;
 /// The settings that all programs of a benchmark share.
 pub(crate) struct Settings {
     pub mix: Mix,
+    pub source: Source,
     /// The requests of the mix's workload, with their responses.
     pub rpcs: Vec<&'static Rpc>,
     /// Bytes of an echo request, with its newline.
@@ -29,7 +32,29 @@ pub(crate) struct Settings {
     pub timeout: Duration,
 }
 
+/// Where the requests come from.
+#[derive(Clone)]
+#[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the command line selects others"))]
+pub(crate) enum Source {
+    Mix,
+    /// The mix with the share of reads that an exercise has.
+    Task,
+    /// A file replaces the mix.
+    File(Rc<Script>),
+}
+
 impl Settings {
+    /// Maximum measured requests to one process.
+    pub(super) fn requests_per_process(&self) -> u64 {
+        /// The operations of a test of 3d or 3e. Each second one reads all values.
+        const OF_BROADCAST_TASK: u64 = 2_000;
+
+        match self.source {
+            Source::Task if self.mix == Mix::Broadcast => OF_BROADCAST_TASK,
+            _ => self.mix.requests_per_process(),
+        }
+    }
+
     pub(crate) const fn node_count(&self) -> usize {
         self.neighbours.len()
     }
@@ -39,6 +64,7 @@ impl Settings {
     pub(super) fn of_echo(rpc: &'static Rpc, time_limit: Duration, timeout: Duration) -> Self {
         Self {
             mix: Mix::Echo,
+            source: Source::Mix,
             rpcs: vec![rpc],
             echo_size: *super::mix::ECHO_SIZES.start(),
             neighbours: vec![Vec::new()],
@@ -56,6 +82,9 @@ pub(crate) struct Candidate {
     pub program: Program,
     /// The file for its flamegraph, if it is profiled.
     pub flamegraph: Option<PathBuf>,
+    /// Whether each node gets `MESSENGER_DATA`.
+    pub has_disk: bool,
+    pub is_debug_build: bool,
 }
 
 /// The rule for when requests are sent.

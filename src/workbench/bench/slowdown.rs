@@ -7,6 +7,9 @@ use crate::workbench::text::format::counted;
 /// An unclear comparison is measured at most this many times in total.
 const MEASUREMENTS_MAX: usize = 5;
 
+/// The risk of each of these looks, with which all of them together have one of 5 %: Pocock's boundary.
+const RISK_OF_LOOK: f64 = 0.0158;
+
 /// Fewer rounds decide nothing, because they can be close together by chance.
 const ROUNDS_MIN: usize = 5;
 
@@ -19,13 +22,17 @@ pub(crate) struct MaxSlowdown {
 impl MaxSlowdown {
     /// Invalid if one comparison is beyond the limit. Valid if all are within it.
     pub(super) fn verdict(self, comparisons: &[Comparison]) -> Verdict {
-        comparisons.iter().map(|comparison| self.verdict_of(comparison)).max().unwrap_or(Verdict::Unknown)
+        comparisons
+            .iter()
+            .map(|comparison| self.verdict_of(comparison, comparisons.len()))
+            .max()
+            .unwrap_or(Verdict::Unknown)
     }
 
     /// Whether further rounds can decide, and are allowed. One measurement has `rounds`.
     pub(super) fn needs_more(self, comparisons: &[Comparison], rounds: u32) -> bool {
         let can_decide = |comparison: &Comparison| {
-            self.verdict_of(comparison) == Verdict::Unknown
+            self.verdict_of(comparison, comparisons.len()) == Verdict::Unknown
                 && self.obstacle(comparison).is_none()
                 && comparison.cpu_us_per_message.is_some()
                 && comparison.rounds < MEASUREMENTS_MAX * rounds as usize
@@ -33,15 +40,15 @@ impl MaxSlowdown {
         self.verdict(comparisons) == Verdict::Unknown && comparisons.iter().any(can_decide)
     }
 
-    /// Explains the verdict of one comparison. `first` is the name of the first program.
-    pub(super) fn sentence(self, first: &str, comparison: &Comparison) -> String {
+    /// Explains the verdict of one of `count` comparisons. `first` is the name of the first program.
+    pub(super) fn sentence(self, first: &str, comparison: &Comparison, count: usize) -> String {
         let Comparison { load, program, rounds, .. } = comparison;
-        let Some((mean, [low, high])) = slowdown(comparison) else {
+        let Some((mean, [low, high])) = slowdown(comparison, count) else {
             return format!(
                 "{load}: unknown: the CPU time of {first} or {program} was not measured in each round"
             );
         };
-        let result = match self.verdict_of(comparison) {
+        let result = match self.verdict_of(comparison, count) {
             Verdict::Valid => "within the limit".to_owned(),
             Verdict::Invalid => "TOO SLOW".to_owned(),
             Verdict::Unknown => self.obstacle(comparison).map_or_else(
@@ -60,8 +67,8 @@ impl MaxSlowdown {
         )
     }
 
-    fn verdict_of(self, comparison: &Comparison) -> Verdict {
-        match slowdown(comparison).filter(|_| comparison.rounds >= ROUNDS_MIN && !comparison.backlog) {
+    fn verdict_of(self, comparison: &Comparison, count: usize) -> Verdict {
+        match slowdown(comparison, count).filter(|_| comparison.rounds >= ROUNDS_MIN && !comparison.backlog) {
             Some((_, [low, _]))
                 if low > self.percent && self.is_long_round_slow(comparison) != Some(false) =>
             {
@@ -99,34 +106,43 @@ fn percent(ratio: f64) -> f64 {
 }
 
 /// Returns the percentage by which the first program needs more CPU time, and its interval.
-fn slowdown(comparison: &Comparison) -> Option<(f64, [f64; 2])> {
+///
+/// The interval holds for all looks at all `count` comparisons.
+#[expect(clippy::cast_precision_loss, reason = "there are few loads")]
+fn slowdown(comparison: &Comparison, count: usize) -> Option<(f64, [f64; 2])> {
     let ratio = comparison.cpu_us_per_message.as_ref()?;
-    let [low, high] = ratio.interval?;
+    let [low, high] = ratio.interval_with(RISK_OF_LOOK / count as f64)?;
     Some((percent(ratio.mean), [percent(high), percent(low)]))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workbench::bench::comparison::Ratio;
-    use crate::workbench::bench::settings::Load;
 
     const LIMIT: MaxSlowdown = MaxSlowdown { percent: 5.0 };
 
     /// The first program needs these two multiples of the other's CPU time, in turns.
     fn comparison(multiples: [f64; 2], rounds: usize) -> Comparison {
-        Comparison {
-            program: "other".to_owned(),
-            load: Load::Flood,
-            rounds,
-            messages_per_second: None,
-            cpu_us_per_message: Ratio::new(
-                multiples.map(f64::recip).into_iter().cycle().take(rounds).collect(),
-            ),
-            median_latency: None,
-            backlog: false,
-            long_round_cpu_ratio: None,
-            has_more_errors: false,
+        Comparison::of_cpu(multiples.map(f64::recip).into_iter().cycle().take(rounds).collect())
+    }
+
+    #[test]
+    fn at_the_limit_each_wrong_side_has_a_chance_of_one_in_40() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let mut run = || {
+            let mut ratios = Vec::new();
+            loop {
+                ratios.extend((0..20).map(|_| (0.1 * (rng.f64() - rng.f64())).exp() / 1.05));
+                let comparisons = [Comparison::of_cpu(ratios.clone())];
+                if !LIMIT.needs_more(&comparisons, 20) {
+                    return LIMIT.verdict(&comparisons);
+                }
+            }
+        };
+        let verdicts: Vec<_> = (0..1000).map(|_| run()).collect();
+        for side in [Verdict::Valid, Verdict::Invalid] {
+            let count = verdicts.iter().filter(|&&verdict| verdict == side).count();
+            assert!((12..40).contains(&count), "{side:?}: {count}");
         }
     }
 

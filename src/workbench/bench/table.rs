@@ -2,7 +2,9 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and bytes are below 2^53")]
 
-use super::figures::{ClusterFigures, LoadFigures, NodeFigures, ProgramFigures};
+use std::collections::BTreeMap;
+
+use super::figures::{ClusterFigures, Disk, Flamegraph, Function, LoadFigures, NodeFigures, ProgramFigures};
 use super::settings::Load;
 use crate::workbench::text::format::{brief, list, significant, thousands};
 
@@ -44,6 +46,9 @@ const LOAD_NOTES: [(Condition, &str); 8] = [
     ),
 ];
 
+const DEBUG_BUILD: &str =
+    "this is a debug build, which can be many times slower: measure the program of `cargo build --release`";
+
 /// Returns the headline of a program, or `None` if its CPU time is not measured.
 pub(super) fn capacity(program: &ProgramFigures) -> Option<String> {
     let capacity = program.capacity_per_second?;
@@ -70,16 +75,57 @@ pub(super) fn headings(unit: &str) -> Row {
 }
 
 pub(super) fn row(figures: &LoadFigures) -> Row {
-    vec![
-        figures.load.to_string(),
-        brief(figures.messages_per_second.median),
-        cpu_time(figures.cpu_us_per_message.map(|cpu| cpu.median)),
-        time(figures.latency_us.p50),
-        time(figures.latency_us.p90),
-        time(figures.latency_us.p99),
-        time(figures.latency_us.p999),
-        time(figures.latency_us.max),
-    ]
+    let cpu = time_if_known(figures.cpu_us_per_message.map(|cpu| cpu.median));
+    let start = [figures.load.to_string(), brief(figures.messages_per_second.median), cpu];
+    start.into_iter().chain(figures.latency_us.measured().map(time_if_known)).collect()
+}
+
+/// Whether a load has several types of requests.
+pub(super) fn has_types(program: &ProgramFigures) -> bool {
+    program.loads.iter().any(|figures| figures.types.len() > 1)
+}
+
+/// Returns the headings, and a row for each load and type of request.
+pub(super) fn type_table(program: &ProgramFigures) -> Vec<Row> {
+    let mut rows = vec![["load: type", "responses", "share", "p50", "p99", "max"].map(str::to_owned).into()];
+    for figures in &program.loads {
+        for of_type in &figures.types {
+            let [p50, _, p99, _, max] = of_type.latency_us.measured().map(time_if_known);
+            let share = significant(100.0 * of_type.responses as f64 / figures.responses as f64) + " %";
+            rows.push(vec![
+                format!("{}: {}", figures.load, of_type.kind),
+                count(of_type.responses),
+                share,
+                p50,
+                p99,
+                max,
+            ]);
+        }
+    }
+    rows
+}
+
+/// Returns the lists of the hottest and the changed functions, each with its title.
+pub(super) fn function_lists(flamegraph: &Flamegraph) -> Vec<(String, Vec<String>)> {
+    let percent = |samples: usize| format!("{:.0} %", 100.0 * samples as f64 / flamegraph.samples as f64);
+    let owners = flamegraph.owners;
+    let [program, library, kernel] = [owners.program, owners.library, owners.kernel].map(percent);
+    let mut lists = Vec::new();
+    if flamegraph.samples > 0 {
+        let line = |Function { name, percent }: &Function| format!("{percent:5.1} %  {name}");
+        let title =
+            format!("hottest functions (your code {program}, the library {library}, the kernel {kernel})");
+        lists.push((title, flamegraph.hottest.iter().map(line).collect()));
+    }
+    if flamegraph.differential_file.is_some() {
+        let line = |Function { name, percent }: &Function| format!("{percent:+5.1} %  {name}");
+        let mut lines: Vec<_> = flamegraph.changed.iter().map(line).collect();
+        if lines.is_empty() {
+            lines.push("no function has clearly changed".to_owned());
+        }
+        lists.push(("changed functions of the first program, in % of this one's CPU time".to_owned(), lines));
+    }
+    lists
 }
 
 /// Returns the tables of a cluster, each with its title. They have a column for all nodes, and one for each node.
@@ -101,8 +147,8 @@ pub(super) fn node_tables(program: &ProgramFigures) -> Vec<(&'static str, Vec<Ro
         |node| significant(node.messages_per_operation),
     );
     let cpu = table(
-        |cluster| cpu_time(cluster.nodes.iter().map(|node| node.cpu_us_per_operation).sum()),
-        |node| cpu_time(node.cpu_us_per_operation),
+        |cluster| time_if_known(cluster.nodes.iter().map(|node| node.cpu_us_per_operation).sum()),
+        |node| time_if_known(node.cpu_us_per_operation),
     );
     vec![("messages between nodes per operation, by sender", messages), ("CPU time per operation", cpu)]
 }
@@ -111,7 +157,7 @@ fn clusters(program: &ProgramFigures) -> impl Iterator<Item = (&LoadFigures, &Cl
     program.loads.iter().filter_map(|figures| Some((figures, figures.cluster.as_ref()?)))
 }
 
-fn cpu_time(micros: Option<f64>) -> String {
+fn time_if_known(micros: Option<f64>) -> String {
     micros.map_or_else(|| "-".to_owned(), time)
 }
 
@@ -127,6 +173,8 @@ pub(super) fn time(micros: f64) -> String {
 /// Returns the lines below the table of a program.
 pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
     let mut notes = vec![memory(program), responses(program), stderr_lines(program)];
+    notes.push(disk(program.disk).to_owned());
+    notes.extend(program.debug_build.then(|| DEBUG_BUILD.to_owned()));
     notes.extend(program.ignored_options.clone());
     notes.extend(longest_wait(program));
     for (applies, text) in LOAD_NOTES {
@@ -163,20 +211,39 @@ fn memory(program: &ProgramFigures) -> String {
     }
 }
 
+const fn disk(disk: Disk) -> &'static str {
+    match disk {
+        Disk::NoFolder => "disk: not used, because the nodes have no data folder; --disk gives them one",
+        Disk::Unused => "disk: not used, because the nodes wrote no file in their data folders",
+        Disk::InMemory => "disk: not used, because the data folders are in memory; put --store on a disk",
+        Disk::Included => "disk: included; the nodes wrote files in their data folders",
+    }
+}
+
+fn count(number: u64) -> String {
+    thousands(number.try_into().unwrap_or(usize::MAX))
+}
+
 fn stderr_lines(program: &ProgramFigures) -> String {
     format!("lines on stderr per request: {}", significant(program.stderr_lines_per_request))
 }
 
 fn responses(program: &ProgramFigures) -> String {
     let responses = program.responses();
-    let errors: u64 = program.loads.iter().map(|figures| figures.errors).sum();
+    let mut errors = BTreeMap::<_, u64>::new();
+    for (code, number) in
+        program.loads.iter().flat_map(|figures| &figures.types).flat_map(|figures| &figures.errors)
+    {
+        *errors.entry(code).or_default() += number;
+    }
 
-    let checked = format!("checked responses: {}", thousands(responses.try_into().unwrap_or(usize::MAX)));
-    if errors == 0 {
+    let checked = format!("checked responses: {}", count(responses));
+    if errors.is_empty() {
         return checked;
     }
-    let percent = brief(100.0 * errors as f64 / responses as f64);
-    format!("{checked}, of which {percent} % are errors that the workload allows")
+    let percent = brief(100.0 * errors.values().sum::<u64>() as f64 / responses as f64);
+    let codes = list(errors.into_iter().map(|(code, number)| format!("{} with code {code}", count(number))));
+    format!("{checked}, of which {percent} % are errors that the workload allows: {codes}")
 }
 
 #[cfg(test)]

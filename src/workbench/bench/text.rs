@@ -35,11 +35,16 @@ fn figures(title: &str, program: &ProgramFigures, columns: usize) -> Vec<String>
     let mut lines = vec![format!("{title}: {}", program.program)];
     lines.extend(indented(table::capacity(program).as_slice()));
     lines.extend(indented(&fitted(program.unit(), &rows, columns.saturating_sub(INDENT.len()))));
-    for (title, rows) in table::node_tables(program) {
+    let types = table::has_types(program).then(|| ("responses by type", table::type_table(program)));
+    for (title, rows) in types.into_iter().chain(table::node_tables(program)) {
         lines.push(format!("{INDENT}{title}:"));
         lines.extend(indented(&wrapped(&rows)).map(|line| format!("{INDENT}{line}")));
     }
     lines.extend(indented(&table::notes(program)));
+    for (title, functions) in program.flamegraph.iter().flat_map(table::function_lists) {
+        lines.push(format!("{INDENT}{title}:"));
+        lines.extend(indented(&functions).map(|line| format!("{INDENT}{line}")));
+    }
     lines.push(String::new());
     lines
 }

@@ -5,12 +5,14 @@
 
 use std::io::Write as _;
 use std::iter;
+use std::rc::Rc;
 
 use fastrand::Rng;
 
 use super::error::MessageError;
 use super::mix::Mix;
-use super::settings::Settings;
+use super::script::Script;
+use super::settings::{Settings, Source};
 use super::written::Written;
 use crate::json::text::excerpt;
 use crate::json::value::Value;
@@ -49,6 +51,13 @@ pub(super) struct MsgId<'a> {
 /// The requests to one node or cluster, from its start.
 pub(super) struct Traffic {
     mix: Mix,
+    script: Option<Rc<Script>>,
+    /// The `msg_id` of the first request of the script.
+    script_start: Option<u64>,
+    /// The last unique number of the script.
+    unique: i64,
+    /// Whether each second request of `broadcast` is a read.
+    reads_half: bool,
     rpcs: Vec<&'static Rpc>,
     rng: Rng,
     /// Letters that fill an echo request to its size.
@@ -68,6 +77,10 @@ impl Traffic {
         let Settings { mix, echo_size, .. } = *settings;
         Self {
             mix,
+            script: if let Source::File(script) = &settings.source { Some(Rc::clone(script)) } else { None },
+            script_start: None,
+            unique: 0,
+            reads_half: matches!(settings.source, Source::Task),
             rpcs: settings.rpcs.clone(),
             rng: Rng::with_seed(0),
             padding: ('a'..='z').cycle().take(echo_size - ECHO_FRAME).collect(),
@@ -81,6 +94,11 @@ impl Traffic {
 
     pub(super) const fn mix(&self) -> Mix {
         self.mix
+    }
+
+    /// Whether the requests are the user's, whose responses can have any type, fields and error.
+    pub(super) const fn has_script(&self) -> bool {
+        self.script.is_some()
     }
 
     pub(super) const fn node_count(&self) -> usize {
@@ -101,6 +119,9 @@ impl Traffic {
 
     /// Appends the fields of the next request, each with a comma after it. Returns the request's type.
     pub(super) fn write_fields(&mut self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
+        if let Some(script) = &self.script {
+            return self.scripted(&Rc::clone(script), msg_id.number, out);
+        }
         match self.mix {
             Mix::Echo => self.echo(msg_id, out),
             Mix::UniqueIds => self.rpc("generate"),
@@ -172,7 +193,8 @@ impl Traffic {
             self.write_topology(out);
             return self.rpc("topology");
         }
-        if msg_id < self.next_read {
+        let is_write = if self.reads_half { msg_id.is_multiple_of(2) } else { msg_id < self.next_read };
+        if is_write {
             let count = if let Written::Values(count) = self.written { count } else { 0 };
             self.written = Written::Values(count + 1);
             append!(out, r#""message":{msg_id},"#);
@@ -181,6 +203,19 @@ impl Traffic {
 
         self.next_read = read_after(msg_id);
         self.rpc("read")
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "the remainder is an index")]
+    fn scripted(&mut self, script: &Script, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
+        if let Some(rpc) = script.topology.filter(|_| self.topologies_left > 0) {
+            self.topologies_left -= 1;
+            self.write_topology(out);
+            return rpc;
+        }
+        let number = msg_id - *self.script_start.get_or_insert(msg_id);
+        let template = &script.requests[(number % script.requests.len() as u64) as usize];
+        template.write(&mut self.unique, &mut self.rng, out);
+        template.rpc
     }
 
     fn write_topology(&self, out: &mut Vec<u8>) {

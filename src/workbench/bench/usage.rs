@@ -32,8 +32,7 @@ impl Usage {
         let stat = fs::read_to_string(folder.join("stat")).ok()?;
         let [user, system, children_user, children_system] = parse_times(&stat)?;
 
-        // Both are lower bounds: `stat` rounds down to ticks, and `schedstat` lacks threads that have exited.
-        let own = (user + system).max(cpu_of_threads(&folder));
+        let own = clock_of(pid).unwrap_or(user + system);
         Some(Self {
             cpu: own + children_user + children_system,
             peak_bytes: peak_bytes(&folder).unwrap_or(0),
@@ -58,15 +57,16 @@ fn parse_times(stat: &str) -> Option<[Duration; 4]> {
     Some([next()?, next()?, next()?, next()?])
 }
 
-fn cpu_of_threads(process: &Path) -> Duration {
-    let Ok(threads) = fs::read_dir(process.join("task")) else { return Duration::ZERO };
-    threads.flatten().filter_map(|thread| cpu_of_thread(&thread.path())).sum()
+/// Reads the CPU clock of a process. `stat` has the same time only in ticks.
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+fn clock_of(pid: Pid) -> Option<Duration> {
+    let clock = nix::time::clock_getcpuclockid(nix::unistd::Pid::from_raw(pid.as_raw_pid())).ok()?;
+    clock.now().ok().map(Duration::from)
 }
 
-fn cpu_of_thread(thread: &Path) -> Option<Duration> {
-    let schedstat = fs::read_to_string(thread.join("schedstat")).ok()?;
-    let (nanos, _) = schedstat.split_once(' ')?;
-    nanos.parse().ok().map(Duration::from_nanos)
+#[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
+const fn clock_of(_: Pid) -> Option<Duration> {
+    None
 }
 
 fn peak_bytes(process: &Path) -> Option<u64> {

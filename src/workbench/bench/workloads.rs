@@ -1,6 +1,7 @@
 //! The workload of each mix.
 
 use super::mix::Mix;
+use super::settings::{Settings, Source};
 use crate::workbench::workload::{self, Workload};
 
 impl Mix {
@@ -15,5 +16,12 @@ impl Mix {
             Self::Kafka => &workload::kafka::Kafka,
             Self::TxnRwRegister => &workload::rw_register::RwRegister,
         }
+    }
+}
+
+impl Settings {
+    /// The name of the workload in the store.
+    pub(crate) fn name(&self) -> &'static str {
+        if matches!(self.source, Source::File(_)) { "requests" } else { self.mix.workload().name() }
     }
 }

@@ -69,6 +69,20 @@ impl Stderr {
         Some(NodeMetrics { printed: Some(*printed), ..NodeMetrics::parse(line, self.node)? })
     }
 
+    /// Finds the metrics in the output after a test. Only their line is added to the log.
+    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    pub(super) fn take_final_metrics(&mut self, output: &[u8]) -> Option<NodeMetrics> {
+        let text = String::from_utf8_lossy(output);
+        let (line, metrics) =
+            text.lines().rev().find_map(|line| Some((line, NodeMetrics::parse(line, self.node)?)))?;
+        // The test is complete, so a full disk does not count.
+        let _ = self
+            .log
+            .begin_last_part("the test has ended: these are the final metrics", line.len() as u64 + 100);
+        let _ = self.log.append(format!("{line}\n").as_bytes(), |_| {});
+        Some(metrics)
+    }
+
     /// Returns the log alone, whose further lines do not reach the test.
     pub(super) fn into_log(self) -> StderrLog {
         self.log

@@ -155,10 +155,12 @@ fn a_node_in_rust_is_measured_in_a_release_build() {
     let folder = folder("release").join("my-node");
     let output = run(messenger(&["new", folder.to_str().unwrap()]), b"");
 
-    let command =
-        "cargo build --release --target-dir target && messenger bench --bin target/release/my-node\n";
-    assert!(text(&output.stdout).contains(command), "{}", text(&output.stdout));
-    assert!(fs::read_to_string(folder.join("README.md")).unwrap().contains(command));
+    assert!(text(&output.stdout).contains("  messenger bench\n"), "{}", text(&output.stdout));
+    let project = fs::read_to_string(folder.join("messenger.toml")).unwrap();
+    assert!(
+        project.contains("bench-bin = \"target/release/my-node\"\nbench-build = \"cargo build --release"),
+        "{project}"
+    );
 }
 
 #[test]

@@ -14,14 +14,14 @@ use crate::support::{
     Need, imitation, interpreter, lacks, messenger, messenger_path, numbered_folder, run_in, run_text,
 };
 
-const ECHO: &str = r#"
+const ECHO: &str = r"
 for line in sys.stdin:
     message = json.loads(line)
     request = message['body']
     body = dict(type=request['type'] + '_ok', in_reply_to=request['msg_id'])
     if 'echo' in request: body['echo'] = request['echo']
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=body)), flush=True)
-"#;
+";
 
 const TEST: &str = "seeds = 1\ntest = '-w echo --node-count 1 --time-limit 1 --rate 20'\n";
 

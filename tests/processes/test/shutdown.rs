@@ -130,3 +130,24 @@ fn without_final_metrics_the_page_shows_the_last_line_with_its_time() {
         assert!(page.contains("<th>n1 at ") && page.contains(" s</th><td>4,321</td>"), "{time}");
     }
 }
+
+#[test]
+fn in_virtual_time_a_node_of_the_library_prints_the_metrics_of_the_whole_test() {
+    if lacks(Need::VirtualTime) {
+        return;
+    }
+    let folder = folder("final-metrics");
+    let program = support::messenger_path();
+    run_in(
+        &folder,
+        &format!("test -w echo --node-count 1 --sim --time-limit 15 --seed 1 --bin {program}"),
+        0,
+    );
+    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+    let metrics = json(read(&folder, "node-logs/n0.log").lines().last().unwrap());
+    assert_eq!(
+        metrics["service_us"]["by_type"]["echo"]["count"],
+        json(&read(&folder, "results.json"))["stats"]["all"]["ok"]
+    );
+    assert!(!read(&folder, "index.html").contains("<th>n0 at "));
+}

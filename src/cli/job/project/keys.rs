@@ -23,7 +23,7 @@ pub(in crate::cli::job) fn all(program: &Command) -> Vec<&str> {
     let flags = commands.flat_map(Command::get_arguments).filter(|arg| !arg.is_hide_set());
     let without_key = Role::NoKey.keys();
     let flags = flags.filter_map(Arg::get_long).filter(|long| !without_key.contains(long));
-    flags.chain(PROGRAM).chain(Role::KeyOfGrade.keys()).collect()
+    flags.chain(PROGRAM).chain(["bench-bin", "bench-build"]).chain(Role::KeyOfGrade.keys()).collect()
 }
 
 /// Whether a subcommand uses a key, if it has such a flag.

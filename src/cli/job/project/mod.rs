@@ -9,6 +9,7 @@ mod last_task;
 mod named;
 mod place;
 mod programs;
+mod release;
 mod sim;
 
 use std::ffi::OsString;
@@ -104,7 +105,12 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     }
     if let Some(folder) = &folder {
         if selects_program(&given.flags) {
-            return with_other_program(&given, &read().unwrap_or_default(), folder, typed);
+            return with_other_program(
+                &given,
+                &release::select(read().unwrap_or_default(), &given),
+                folder,
+                typed,
+            );
         }
         if !place::is_trusted(folder, &given.flags, given.flag(BIN.key()).is_some())? {
             return unchanged();
@@ -112,7 +118,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         place::enter(folder, &command, &mut given.flags)?;
     }
 
-    let mut entries = read()?;
+    let mut entries = release::select(read()?, &given);
     let all_keys = Some((program.clone(), entries.clone()));
     let followed = last_task::follow(&mut entries, &given)?;
     let build = build_for(&given, &entries, here)?;

@@ -285,7 +285,7 @@ impl<'a> Runner<'a> {
                 Some(command) => (command.clone(), None),
                 None => line.typed_commands(&job.flags_to_repeat(plan.settings.seed)),
             };
-            let folder = store.create_report(plan.workload)?;
+            let folder = store.create_report(plan.workload.name())?;
             Ok(PendingTest { job, subject, plan, folder, command, short_command, started: Instant::now() })
         }
     }

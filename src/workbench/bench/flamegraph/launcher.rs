@@ -21,14 +21,14 @@ pub(super) struct Launcher {
 }
 
 impl Launcher {
-    pub(super) fn start(program: Program) -> io::Result<Self> {
+    pub(super) fn start(program: Program, has_disk: bool) -> io::Result<Self> {
         let (id_sender, id) = mpsc::channel();
         let (requests, request_receiver) = mpsc::channel();
         let (process_sender, processes) = mpsc::channel();
         thread::Builder::new().spawn(move || {
             let _ = id_sender.send(current_thread_id());
             for node in request_receiver {
-                let _ = process_sender.send(process::spawn(&program, node));
+                let _ = process_sender.send(process::spawn(&program, node, has_disk));
             }
         })?;
 

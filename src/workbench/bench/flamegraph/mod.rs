@@ -3,6 +3,7 @@
 //! `perf` records the `launcher`, and so each process that the launcher starts. `stacks` reads the samples, and
 //! `picture` draws them. `symbols` examines the program before it starts.
 
+mod functions;
 mod launcher;
 mod perf;
 mod picture;
@@ -14,6 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io, thread};
 
+use self::functions::Changes;
 use self::launcher::Launcher;
 use self::perf::{DATA_MIB_MAX, Inlined, Recording};
 use self::stacks::Stacks;
@@ -50,7 +52,7 @@ impl<'a> Profiler<'a> {
         settings: &Settings,
         observer: &'a dyn Observer,
     ) -> io::Result<Self> {
-        let launcher = Launcher::start(candidate.program.clone())?;
+        let launcher = Launcher::start(candidate.program.clone(), candidate.has_disk)?;
         // Each busy node adds samples, and the driver needs one core.
         let free_cores = thread::available_parallelism().map_or(1, |cores| cores.get() - 1).max(1);
         let time_limit = settings.time_limit * settings.node_count().min(free_cores).try_into().unwrap_or(1);
@@ -104,7 +106,7 @@ impl<'a> Profiler<'a> {
             ));
         }
         if samples == 0 {
-            return Ok(Flamegraph { file: None, folded_file: None, differential_file: None, samples, notes });
+            return Ok(Flamegraph { notes, ..Flamegraph::default() });
         }
 
         notes.extend(stacks.notes());
@@ -112,9 +114,11 @@ impl<'a> Profiler<'a> {
         Ok(Flamegraph {
             file: write(self.picture, &picture::draw(&self.candidate.name, &folded)?)?,
             folded_file: write(&self.picture.with_extension("folded"), folded.as_bytes())?,
-            differential_file: None,
             samples,
             notes,
+            owners: stacks.owners,
+            hottest: functions::hottest(&folded),
+            ..Flamegraph::default()
         })
     }
 
@@ -138,8 +142,11 @@ pub(super) fn draw_differences(programs: &mut [ProgramFigures], folder: &Path) -
         #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
         let scale = first.responses() as f64 / other.responses() as f64;
         let title = format!("{} compared with {}", first.program, other.program);
-        let picture = picture::draw(&title, &picture::difference(&before, scale, &after)?)?;
+        let changes = Changes::new(&before, scale, &after);
+        let has_changed = |stack: &str| changes.samples.contains_key(functions::innermost(stack));
+        let picture = picture::draw(&title, &picture::difference(&before, scale, &after, has_changed)?)?;
         if let Some(flamegraph) = &mut other.flamegraph {
+            flamegraph.changed = changes.largest();
             flamegraph.differential_file =
                 write(&folder.join(format!("flamegraph-diff-{number}.svg")), &picture)?;
         }

@@ -22,7 +22,14 @@ pub(super) fn fold(stacks: &Stacks) -> io::Result<String> {
 }
 
 /// Merges two folded profiles into one with two counts in each line. `scale` gives `before` as many requests as `after`.
-pub(super) fn difference(before: &str, scale: f64, after: &str) -> io::Result<String> {
+///
+/// A stack that has not changed gets equal counts, because the largest difference has the full colour, however small it is.
+pub(super) fn difference(
+    before: &str,
+    scale: f64,
+    after: &str,
+    has_changed: impl Fn(&str) -> bool,
+) -> io::Result<String> {
     let (before, after) = (comparable(before, scale), comparable(after, 1.0));
     let mut merged = Vec::new();
     differential::from_readers(
@@ -31,7 +38,12 @@ pub(super) fn difference(before: &str, scale: f64, after: &str) -> io::Result<St
         after.as_bytes(),
         &mut merged,
     )?;
-    String::from_utf8(merged).map_err(io::Error::other)
+    let line = |line: &str| {
+        let (start, after) = line.rsplit_once(' ')?;
+        let (stack, before) = start.rsplit_once(' ')?;
+        Some(format!("{stack} {} {after}\n", if has_changed(stack) { before } else { after }))
+    };
+    Ok(String::from_utf8_lossy(&merged).lines().filter_map(line).collect())
 }
 
 /// Scales the counts, and removes the threads, whose names are those of the programs.
@@ -68,9 +80,11 @@ mod tests {
     #[test]
     fn a_difference_compares_equally_many_requests_of_programs_with_other_names() {
         let before = "old;main;parse 1\nold;main;sort 21\n";
-        let merged = difference(before, 1.5, "new;main;parse 2\nnew;main;sort 5\n").unwrap();
+        let merged =
+            difference(before, 1.5, "new;main;parse 2\nnew;main;sort 5\n", |stack| stack.ends_with("sort"))
+                .unwrap();
         let mut lines: Vec<_> = merged.lines().collect();
         lines.sort_unstable();
-        assert_eq!(lines, ["main;parse 1 2", "main;sort 32 5"]);
+        assert_eq!(lines, ["main;parse 2 2", "main;sort 32 5"]);
     }
 }

@@ -8,6 +8,8 @@ use std::io::{self, BufRead};
 use std::ops::Range;
 use std::time::Duration;
 
+use super::functions::is_of_library;
+use crate::workbench::bench::figures::Owners;
 use crate::workbench::text::format::printable;
 
 /// What perf prints for a function or a file without a name.
@@ -28,6 +30,7 @@ pub(super) struct Stacks {
     /// The samples in the format of `perf script`, with names that inferno can parse and XML can hold.
     script: String,
     samples: usize,
+    pub(super) owners: Owners,
     /// Frames with a name in all samples, except those of the kernel.
     named_frames: usize,
     /// For each file, the samples whose innermost frame is in a function without a name.
@@ -90,6 +93,13 @@ impl Stacks {
         let frames = if frames.is_empty() { &[Frame::UNKNOWN] } else { frames };
 
         self.samples += 1;
+        if frames[0].is_kernel {
+            self.owners.kernel += 1;
+        } else if is_of_library(frames.iter().map(|frame| frame.function)) {
+            self.owners.library += 1;
+        } else {
+            self.owners.program += 1;
+        }
         self.lacks_kernel |= header.event.ends_with(":u:");
         self.named_frames += frames.iter().filter(|frame| frame.is_named() && !frame.is_kernel).count();
         if !frames[0].is_named() {

@@ -12,7 +12,7 @@ use crate::workbench::text::chart::{AXES, COLOURS, PICTURE_WIDTH, Scale, float, 
 use crate::workbench::text::format::rounded;
 use crate::workbench::text::svg::{Anchor, FAINT, LINE, Svg, WHITE};
 
-pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver or the machine was the limit, so the node may be faster. Both axes are logarithmic.";
+pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver or the machine was the limit, so the node may be faster. A ring marks a load that stayed below its rate, at the rate that it reached. Both axes are logarithmic.";
 
 const LEFT: usize = 132;
 const RIGHT: usize = 772;
@@ -57,8 +57,9 @@ fn plotted(program: &ProgramFigures) -> Vec<&LoadFigures> {
     loads
 }
 
-fn rate(figures: &LoadFigures) -> f64 {
-    figures.load.rate().unwrap_or(figures.messages_per_second.median)
+/// Returns the rate that a load has reached.
+const fn rate(figures: &LoadFigures) -> f64 {
+    figures.messages_per_second.median
 }
 
 /// Returns a logarithmic scale that contains all positive values.
@@ -77,10 +78,11 @@ enum Curve {
 }
 
 impl Curve {
-    const fn latency(self, figures: &LoadFigures) -> f64 {
+    fn latency(self, figures: &LoadFigures) -> Option<f64> {
+        let [p50, _, p99, ..] = figures.latency_us.measured();
         match self {
-            Self::Median => figures.latency_us.p50,
-            Self::Tail => figures.latency_us.p99,
+            Self::Median => p50,
+            Self::Tail => p99,
         }
     }
 
@@ -123,11 +125,15 @@ impl Axes {
     fn draw_curve(&self, svg: &mut Svg, loads: &[&LoadFigures], curve: Curve, colour: &str) {
         let mut points = Vec::new();
         for figures in loads {
-            let latency = curve.latency(figures);
+            let Some(latency) = curve.latency(figures) else { continue };
             let x = self.x(rate(figures));
             let y = self.y(latency);
             points.push(format!("{x},{y}"));
 
+            if figures.below_rate {
+                let ring = svg.element("circle").with("cx", x).with("cy", y).with("r", 8);
+                ring.with("fill", "none").with("stroke", colour).empty();
+            }
             let fill = if figures.driver_limited { WHITE } else { colour };
             let dot = svg.element("circle").with("cx", x).with("cy", y).with("r", 4);
             dot.with("fill", fill)

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 
 use self::hgrm::{Hgrm, latency_files};
 use self::page::{Page, Section};
-use super::comparison::{Comparison, compare};
+use super::comparison::{Comparison, compare, conclusion};
 use super::error::Failure;
 use super::figures::ProgramFigures;
 use super::mix::Mix;
-use super::settings::{Candidate, Observer, Settings};
+use super::settings::{Candidate, Observer, Settings, Source};
 use super::slowdown::MaxSlowdown;
 use super::{flamegraph, rounds, text};
 use crate::workbench::checker::Verdict;
@@ -64,7 +64,7 @@ impl<'a> Report<'a> {
     /// Returns the report for a terminal with this number of columns.
     pub(crate) fn text(&self, columns: usize) -> String {
         let mut text = text::report(&self.title(), self.outcome.as_deref(), columns);
-        let sections = self.ratios().into_iter().chain(self.slowdowns());
+        let sections = self.ratios().into_iter().chain(self.conclusion());
         text.extend(sections.map(|section| text::section(&section.heading, &section.sentences)));
         text
     }
@@ -80,7 +80,7 @@ impl<'a> Report<'a> {
         let mut json = json!({
             "kind": "bench",
             "messenger_version": env!("CARGO_PKG_VERSION"),
-            "workload": { "name": self.settings.mix.workload().name() },
+            "workload": { "name": self.settings.name() },
             "echo_bytes": self.echo_size(),
             "node_count": self.settings.node_count(),
             "rounds": self.settings.rounds,
@@ -109,9 +109,13 @@ impl<'a> Report<'a> {
                 }
             }
         }
-        if let Some((limit, section)) = self.max_slowdown.zip(self.slowdowns()) {
-            json["max_slowdown_percent"] = json!(limit.percent);
-            json["explanations"] = json!(section.sentences);
+        match (self.max_slowdown, self.conclusion()) {
+            (Some(limit), Some(section)) => {
+                json["max_slowdown_percent"] = json!(limit.percent);
+                json["explanations"] = json!(section.sentences);
+            }
+            (None, Some(section)) => json["conclusion"] = json!(section.sentences[0]),
+            (_, None) => {}
         }
         json
     }
@@ -126,48 +130,53 @@ impl<'a> Report<'a> {
         let written = write_texts(folder, files.iter().map(|(name, text)| (&**name, &**text)));
         let page = Page {
             title: self.title(),
-            workload: self.settings.mix.workload().name(),
+            workload: self.settings.name(),
             verdict: self.verdict(),
-            sections: self.slowdowns().into_iter().chain(self.ratios()).collect(),
+            sections: self.conclusion().into_iter().chain(self.ratios()).collect(),
             outcome: self.outcome.as_deref(),
         };
         written.and(checksums::write_with_page(folder, &page::render(&page).into_string()))
     }
 
-    fn ratios(&self) -> Option<Section> {
-        let first = self.outcome.as_ref().ok().filter(|_| !self.comparisons.is_empty())?.first()?;
-        Some(Section {
-            heading: format!("compared with {}", first.program),
-            sentences: self
-                .comparisons
+    /// Returns a section for each further program.
+    fn ratios(&self) -> Vec<Section> {
+        let Some(first) = self.outcome.iter().flatten().next() else { return Vec::new() };
+        let section = |comparisons: &[Comparison]| Section {
+            heading: format!("compared with {}", comparisons[0].program),
+            sentences: comparisons
                 .iter()
-                .flat_map(|comparison| comparison.sentences(first.unit()))
+                .flat_map(|one| one.sentences(&first.program, first.unit()))
                 .collect(),
-        })
+        };
+        self.comparisons.chunk_by(|a, b| a.number == b.number).map(section).collect()
     }
 
-    fn slowdowns(&self) -> Option<Section> {
-        let (limit, first) = (self.max_slowdown?, self.outcome.as_ref().ok()?.first()?);
-        Some(Section {
-            heading: format!("with --max-slowdown {}", limit.percent),
-            sentences: self
-                .comparisons
-                .iter()
-                .map(|comparison| limit.sentence(&first.program, comparison))
-                .collect(),
-        })
+    fn conclusion(&self) -> Option<Section> {
+        let first = &self.outcome.as_ref().ok().filter(|programs| programs.len() > 1)?[0].program;
+        let Some(limit) = self.max_slowdown else {
+            let sentences = vec![conclusion(first, &self.comparisons)];
+            return Some(Section { heading: "conclusion".to_owned(), sentences });
+        };
+        let sentence = |comparison| limit.sentence(first, comparison, self.comparisons.len());
+        let heading = format!("with --max-slowdown {}", limit.percent);
+        Some(Section { heading, sentences: self.comparisons.iter().map(sentence).collect() })
     }
 
     fn title(&self) -> String {
-        let workload = self.settings.mix.workload().name();
-        let size = self.echo_size().map(|size| format!(" of {} bytes", thousands(size))).unwrap_or_default();
-        match self.settings.node_count() {
-            1 => format!("{workload}{size}"),
-            count => format!("{workload}{size} on {count} nodes"),
+        let detail = match (&self.settings.source, self.echo_size()) {
+            (Source::File(script), _) => format!(" of {}", script.name),
+            (_, Some(size)) => format!(" of {} bytes", thousands(size)),
+            (Source::Task, None) => " as in the task".to_owned(),
+            (Source::Mix, None) => String::new(),
+        };
+        match (self.settings.name(), self.settings.node_count()) {
+            (name, 1) => format!("{name}{detail}"),
+            (name, count) => format!("{name}{detail} on {count} nodes"),
         }
     }
 
     fn echo_size(&self) -> Option<usize> {
-        (self.settings.mix == Mix::Echo).then_some(self.settings.echo_size)
+        let is_echo = self.settings.mix == Mix::Echo && !matches!(self.settings.source, Source::File(_));
+        is_echo.then_some(self.settings.echo_size)
     }
 }

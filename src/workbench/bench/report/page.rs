@@ -86,7 +86,7 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
         @for (number, program) in programs.iter().enumerate() {
             h2 { (printable(&program.program)) }
             (table(&table::headings(program.unit()), &program.loads.iter().map(table::row).collect::<Vec<_>>()))
-            @for (title, rows) in table::node_tables(program) {
+            @for (title, rows) in [("responses by type", table::type_table(program))].into_iter().chain(table::node_tables(program)) {
                 h3.sentence { (title) }
                 (table(&rows[0], &rows[1..]))
             }
@@ -122,6 +122,10 @@ fn table(headings: &Row, rows: &[Row]) -> Markup {
 /// `first` is the name of the first program.
 fn flamegraphs(flamegraph: &Flamegraph, first: &str) -> Markup {
     html! {
+        @for (title, functions) in table::function_lists(flamegraph) {
+            h3.sentence { (title) }
+            (output_lines(&functions))
+        }
         @if let Some((file, folded)) = flamegraph.file.as_ref().zip(flamegraph.folded_file.as_ref()) {
             (picture(file, &html! {
                 (counted(flamegraph.samples, "sample")) " under load, also in " a href=(folded) { (folded) } ". The width of \
@@ -131,7 +135,7 @@ fn flamegraphs(flamegraph: &Flamegraph, first: &str) -> Markup {
         @if let Some(file) = &flamegraph.differential_file {
             (picture(file, &html! {
                 "The flamegraph of " (printable(first)) ". A red function itself needs more CPU time per request there than \
-                in this program, and a blue one less."
+                in this program, and a blue one less. A white one has not clearly changed."
             }))
         }
     }

@@ -73,7 +73,7 @@ impl<'a> Session<'a> {
             timeout: settings.timeout.max(INIT_TIMEOUT),
             next_tick: Duration::ZERO,
             blocked_at: Duration::ZERO,
-            requests_left: settings.mix.requests_per_process(),
+            requests_left: settings.requests_per_process(),
             allows_bursts: !settings.mix.follows_responses() && !network.is_cluster(),
             network,
         };
@@ -517,7 +517,7 @@ mod tests {
         let settings = Settings::of_echo(Mix::Echo.workload().rpcs()[0], MINUTE, MINUTE);
 
         let mut log = StderrLog::open(&program, 0, 1000).unwrap();
-        let process = Process::new(0, spawn(&program, 0).unwrap(), &mut log).unwrap();
+        let process = Process::new(0, spawn(&program, 0, false).unwrap(), &mut log).unwrap();
         let mut session = Session::start(vec![process], &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
         let result = run(&mut session);

@@ -6,7 +6,7 @@ mod realtime;
 use std::io;
 
 use nix::libc;
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::arch::after_rdtsc;
@@ -14,6 +14,7 @@ use super::files::descriptors::Watch;
 use super::node::Node;
 use super::ptrace::procfs::{self, state_letter};
 use super::threads::thread::{PendingSignal, Resume, State, Wait};
+use crate::reactor::ending_signals;
 
 /// The threads that may receive a signal.
 #[derive(Clone, Copy)]
@@ -25,6 +26,28 @@ pub(super) enum Receiver {
 }
 
 impl Node {
+    /// Sends SIGUSR1 to each process that handles signals as this library does. Returns whether there is one.
+    ///
+    /// Go and Ruby also handle SIGUSR2, and Node.js does not handle SIGHUP.
+    pub(crate) fn request_metrics(&mut self) -> bool {
+        let is_of_library = |process: &Pid| {
+            let signals = procfs::signals(*process);
+            !signals.has_handler(libc::SIGUSR2)
+                && ending_signals()
+                    .into_iter()
+                    .chain([libc::SIGUSR1])
+                    .all(|signal| signals.has_handler(signal))
+        };
+        let leaders =
+            self.threads.iter().filter(|thread| thread.tid == thread.process).map(|thread| thread.tid);
+        let processes: Vec<_> = leaders.filter(is_of_library).collect();
+        for &process in &processes {
+            let _ = kill(process, Signal::SIGUSR1);
+            self.note_signal(Receiver::Process(process));
+        }
+        !processes.is_empty()
+    }
+
     /// Notes that a signal has been sent.
     pub(super) fn note_signal(&mut self, receiver: Receiver) {
         self.note_change();

@@ -51,7 +51,7 @@ fn an_unclear_comparison_gets_more_rounds_and_then_status_2() {
 
     let page = bench.read("index.html");
     let line = page.split("<li>").find(|line| line.contains("× the CPU/message")).unwrap();
-    assert!(line.contains("10 rounds): no difference was measured"), "{line}");
+    assert!(line.contains("10 rounds)") && page.contains("unknown after 10 rounds"), "{line}");
 }
 
 #[test]

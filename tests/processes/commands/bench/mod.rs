@@ -5,6 +5,7 @@ mod comparison;
 // `perf` needs Linux.
 #[cfg(target_os = "linux")]
 mod flamegraph;
+mod own_work;
 mod without_cli;
 
 use std::fs;
