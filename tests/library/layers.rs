@@ -263,7 +263,7 @@ fn only_the_shells_need_unix() {
         ["mio::", "rustix::", "signal_hook", "os::unix", "os::fd"].iter().any(|word| text.contains(word))
     };
     let driver = [
-        "confinement::rules",
+        "confinement",
         "environment",
         "processes",
         "program",
@@ -286,6 +286,7 @@ fn only_the_shells_need_unix() {
             "store::private",
             "workbench::open_files",
             "workbench::program",
+            "workbench::search_path",
             "workbench::tracer",
         ]
         .map(str::to_owned),

@@ -49,9 +49,10 @@ impl Build {
             .map(|bin| bin.as_os_str())
             .chain(job.positional.iter().chain(&job.args).map(|arg| &**arg));
         let command = command.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ");
-        // A compiled program has all its code.
+        // A compiled program has all its code, unless it is an installed one that starts another, as `timeout` does.
+        let is_launcher = |bin: &Path| is_interpreter(bin) || (bin.is_absolute() && !job.args.is_empty());
         let is_compiled =
-            job.bin.as_ref().is_none_or(|bin| bin.is_file() && !is_interpreter(bin) && script(bin).is_none());
+            job.bin.as_ref().is_none_or(|bin| bin.is_file() && !is_launcher(bin) && script(bin).is_none());
         let used = if is_compiled { Vec::new() } else { used_files(&command, &named) };
         let entry = |file: PathBuf| Some((file.to_string_lossy().into_owned(), checksum(&[file])?));
         Self { named: checksum(&named), used: used.into_iter().filter_map(entry).collect() }
@@ -118,7 +119,8 @@ impl Names {
             has_folder
         } else {
             // `target/debug/node` is not `target/release/node`.
-            self.words.contains(&stem) && (is_code(file) || has_folder)
+            // A compiler replaces its products when the search starts.
+            self.words.contains(&stem) && (is_code(file) || (has_folder && self.extensions.is_empty()))
         }
     }
 }

@@ -33,6 +33,9 @@ use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::workload::mistake::Mistake;
 
+/// Time after which a conversation is stopped, unless `--test-timeout` is longer. A submission can stop its process.
+const CONVERSATION_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {
     pub(super) args: &'a GradeArgs,
@@ -194,7 +197,8 @@ impl Attempt<'_> {
         let file = folder.join(program);
 
         if file.is_file() {
-            path::absolute(file)
+            // Without links above it, the confinement sees that the program is the submission's.
+            Ok(Path::new(".").join(folder).canonicalize()?.join(program))
         } else if program.contains('/') {
             Err(io::Error::other(format!("no program {program}: there is no such file")))
         } else if let Some(script) = self.script().filter(|script| !folder.join(script).exists()) {
@@ -246,8 +250,10 @@ impl Attempt<'_> {
         let flags =
             self.confinement.with(CONVERSATION, args.timeout.as_secs_f64().to_string()).with(BIN, program);
         let flags = flags.chain(&line.flags.only(&[NODE_ARGS]));
-        // Each line has a timeout.
-        let output = self.run_process(&flags, &serde_json::to_vec(conversation)?, Duration::MAX)?;
+        let script = serde_json::to_vec(conversation)?;
+        let timeout =
+            args.test_timeout.map_or(CONVERSATION_TIMEOUT, Duration::from).max(CONVERSATION_TIMEOUT);
+        let output = self.run_process(&flags, &script, timeout)?;
         let result = serde_json::from_slice(&output.stdout);
         result.unwrap_or_else(|_| Err(first_error(&output))).map_err(io::Error::other::<String>)
     }

@@ -8,6 +8,7 @@ use clap::{Arg, Args};
 
 use super::flags::{Flags, name_of};
 use super::options::JobArgs;
+use super::plans::report_of;
 use crate::args::whole_number;
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::SUBMISSIONS;
@@ -87,6 +88,13 @@ impl SubmissionArgs {
             confinement::check().map_err(|error| invalid(error.to_string()))?;
         }
 
+        let folder = entry.canonicalize().map_err(with_path(&entry))?;
+        if store.is_relative() && !store.starts_with("..") {
+            return Err(invalid(format!(
+                "--store: the submission could change the reports in {}; expected its store of the grade, outside its folder",
+                store.display()
+            )));
+        }
         let class = entry.parent().unwrap_or(&entry);
         let hidden = submissions(class).chain(reports(store, class)).chain(self.deny_read.iter().cloned());
         let network = match (allow_network, self.sockets || given.has(HOSTS) || given.has(ISOLATE)) {
@@ -96,7 +104,7 @@ impl SubmissionArgs {
         };
         let permissions = Permissions {
             name: entry.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-            folder: entry.canonicalize().map_err(with_path(&entry))?,
+            folder,
             program: program.clone(),
             args: job.positional.iter().chain(&job.args).map(PathBuf::from).collect(),
             variables: pass_env.clone(),
@@ -118,10 +126,18 @@ pub(super) fn submission_of(path: &Path) -> Option<PathBuf> {
     path.ancestors().find(|store| store.parent().is_some_and(is_graded))?.file_name().map(PathBuf::from)
 }
 
-/// Returns the current folder, if it is that of the submission whose store has this path.
+/// Returns the current folder, if it is that of the submission whose store or plan has this path.
 fn current_submission(path: &Path) -> Option<PathBuf> {
-    let name = submission_of(path)?;
-    env::current_dir().ok().filter(|folder| folder.ends_with(name))
+    // An interrupted grade has no page, but its reports name their submission.
+    let of_report =
+        || Some(report_of(path).or_else(|| report_of(&path.join("latest")))?.0.submission?.into());
+    let name = submission_of(path).or_else(of_report)?;
+    let current = env::current_dir().ok()?;
+    // Only the shell has the name of a link.
+    let typed = env::var_os("PWD")
+        .map(PathBuf::from)
+        .filter(|typed| typed.canonicalize().is_ok_and(|own| own == current));
+    typed.into_iter().chain([current]).find(|folder| folder.ends_with(&name))
 }
 
 fn submissions(class: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -215,10 +215,25 @@ fn each_repetition_of_a_test_is_confined() {
         assert_eq!(results["submission"], "ann");
         results["command"].as_str().unwrap().to_owned()
     };
-    let next = repeat(&command, 1);
-    repeat(&last, 1);
-    repeat(&next, 1);
+    let next = repeat(&command, 255);
+    fs::remove_file(root.join("store/grades.html")).unwrap();
+    repeat(&last, 255);
+    repeat(&next, 255);
     fs::write(root.join("class/ann/fixed"), "").unwrap();
     repeat(&command, 0);
     assert!(!root.join("class/ann/built").exists());
+}
+
+#[test]
+fn a_link_of_a_submission_does_not_open_a_solution() {
+    let Some(root) = class(CONVERSATION, &[("a", "")]) else { return };
+    crate::support::python(
+        &root.join("solution.py"),
+        &format!("#!/usr/bin/env python3\nimport json, sys{ECHO}"),
+    )
+    .unwrap();
+    symlink("../../solution.py", root.join("class/a/start")).unwrap();
+    symlink("class", root.join("link")).unwrap();
+    let output = run_in(&root, "grade suite.toml --submissions link --bin ./start --json", 2);
+    assert!(output.contains("a submission cannot read"), "{output}");
 }

@@ -24,7 +24,7 @@ for line in sys.stdin:
         peers = [name for name in body["node_ids"] if name != me]
         log = open(me + ".log", "a+")
         path = os.path.join("." if mode in ("stray", "mapped", "stray-synced") else os.environ["MESSENGER_DATA"], me + ".json")
-        if os.path.exists(path):
+        if os.path.exists(path) and mode != "names":
             file = open(path, "r+")
             elements.update(json.loads(mmap.mmap(file.fileno(), 0)[:] if mode == "mapped" else file.read()))
         if mode == "names":

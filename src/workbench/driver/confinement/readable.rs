@@ -75,10 +75,13 @@ impl Readable {
             system.extend(entries(Path::new("/usr")).filter(|path| path != Path::new(SOURCES)));
         }
         let roots = languages(permissions).into_iter().chain(named(permissions)).chain(go_cache);
-        for root in system.into_iter().chain(roots).chain(allowed.iter().cloned()) {
+        for root in system.into_iter().chain(roots) {
             if !readable.is_hidden(&root) && !readable.contains(&root) {
                 readable.add(root);
             }
+        }
+        for path in allowed {
+            readable.add(path.clone());
         }
         Ok(readable)
     }
@@ -145,11 +148,11 @@ fn languages(Permissions { folder, program, .. }: &Permissions) -> BTreeSet<Path
     let is_installed = program.components().count() == 1 && !folder.join(program).exists();
     for commands in search_path::folders().iter().filter(|commands| commands.is_absolute()) {
         for command in below(commands, LANGUAGES).chain(is_installed.then(|| commands.join(program))) {
-            paths.extend(with_installations(command));
+            paths.extend(with_installations(command, folder));
         }
     }
     if program.is_absolute() && !program.starts_with(folder) {
-        paths.extend(with_installations(program.clone()));
+        paths.extend(with_installations(program.clone(), folder));
     }
 
     // `~/.local` has `bin` and `lib`, but also the data of other programs. A link of a submission selects nothing.
@@ -159,8 +162,8 @@ fn languages(Permissions { folder, program, .. }: &Permissions) -> BTreeSet<Path
     paths.flat_map(fs::canonicalize).filter(|path| !is_too_wide(path)).collect()
 }
 
-/// Returns a command if it exists, its installation, and that of its target.
-fn with_installations(command: PathBuf) -> Vec<PathBuf> {
+/// Returns a command if it exists, its installation, and that of its target. `submission` is the folder of that.
+fn with_installations(command: PathBuf, submission: &Path) -> Vec<PathBuf> {
     let installation = |command: &Path| {
         let commands =
             command.parent().filter(|folder| folder.ends_with("bin") || folder.ends_with("shims"))?;
@@ -171,10 +174,16 @@ fn with_installations(command: PathBuf) -> Vec<PathBuf> {
         return Vec::new();
     }
     let target = command.canonicalize().ok();
-    [installation(&command), target.as_deref().and_then(installation), Some(command)]
-        .into_iter()
-        .flatten()
-        .collect()
+    let roots = [installation(&command), target.as_deref().and_then(installation)].into_iter().flatten();
+    // A folder that has the class is that of a course, as after `python3 -m venv .`.
+    let parts = |root: PathBuf| {
+        if root.canonicalize().is_ok_and(|root| submission.starts_with(root)) {
+            below(&root, "lib lib64 pyvenv.cfg").collect()
+        } else {
+            vec![root]
+        }
+    };
+    roots.flat_map(parts).chain([command]).collect()
 }
 
 /// Returns the files outside the submission that `--bin` and its arguments name, such as a teacher's wrapper.

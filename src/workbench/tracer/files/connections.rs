@@ -207,7 +207,7 @@ pub(crate) fn note_contact(nodes: &[Vec<i32>], waits: &mut Waits) {
     waits.has_connected_nodes |= !all_peers.is_disjoint(&all_ports);
     if let [first, _, ..] = &servers[..] {
         // Those at the first look can be from an earlier program with the same port.
-        let closed = first.closed_connections(&all_ports);
+        let closed = first.closed_connections(&servers.iter().flat_map(Tables::listening_ports).collect());
         waits.has_connected_nodes |=
             !closed.is_subset(waits.closed_connections.get_or_insert_with(|| closed.clone()));
     }
@@ -267,6 +267,20 @@ impl Tables {
     fn ports(&self, tables: &[&str], address: usize) -> BTreeSet<u16> {
         let addresses = tables.iter().flat_map(|table| self.column(table, Columns { inode: 9, address }));
         addresses.filter_map(|address| parse_port(&address)).collect()
+    }
+
+    fn listening_ports(&self) -> BTreeSet<u16> {
+        const LISTEN: &str = "0A";
+
+        let port = |row: &str| {
+            let [_, local, _, LISTEN, _, _, _, _, _, inode, ..] =
+                row.split_ascii_whitespace().collect::<Vec<_>>()[..]
+            else {
+                return None;
+            };
+            parse_port(local).filter(|_| inode.parse().is_ok_and(|inode| self.inodes.contains(&inode)))
+        };
+        (self.text("tcp") + &self.text("tcp6")).lines().filter_map(port).collect()
     }
 
     /// Returns both ports of each connection to one of these ports that has ended in the last minute.

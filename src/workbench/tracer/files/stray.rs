@@ -2,7 +2,7 @@
 //!
 //! A file has state if the node writes it before a power loss, and reads it afterwards. A node does not read its log, and a
 //! runtime fills its caches before the node reads its stdin. A file that the node syncs has state too.
-//! So has a folder that it lists afterwards, if it has created empty files there.
+//! So has a folder that it lists afterwards, if it has created several files there.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::{self, Metadata};
@@ -13,7 +13,7 @@ use std::time::SystemTime;
 /// Maximum files that are remembered from one boot to the next.
 pub(super) const FILES_MAX: usize = 100_000;
 
-/// This many empty files in a folder are state. Fewer can be locks and unused logs, in a folder that an import lists.
+/// This many names in a listed folder are state. Fewer can be a lock and logs.
 const NAMES_MIN: usize = 3;
 
 /// The device, the inode and the time of creation. A file keeps them if it is renamed.
@@ -58,13 +58,15 @@ impl StrayFiles {
         }
     }
 
-    pub(crate) fn note_listing(&mut self, folder: PathBuf) {
-        let is_empty = |path: &&PathBuf| match fs::read_dir(path) {
+    /// An import lists the working folder, so only empty files count there.
+    pub(crate) fn note_listing(&mut self, folder: PathBuf, is_working_folder: bool) {
+        let counts = |path: &&PathBuf| match fs::read_dir(path) {
+            _ if !is_working_folder => path.symlink_metadata().is_ok(),
             Ok(mut entries) => entries.next().is_none(),
             Err(_) => path.symlink_metadata().is_ok_and(|file| !file.is_file() || file.len() == 0),
         };
         let below = self.surviving_names.range(folder.clone()..).take_while(|path| path.starts_with(&folder));
-        if below.filter(|path| path.parent() == Some(&folder)).filter(is_empty).nth(NAMES_MIN - 1).is_some() {
+        if below.filter(|path| path.parent() == Some(&folder)).filter(counts).nth(NAMES_MIN - 1).is_some() {
             self.recovered = Some(folder);
         }
     }

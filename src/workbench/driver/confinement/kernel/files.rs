@@ -11,6 +11,7 @@ use rustix::fs::{Mode, OFlags, open};
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 
+use crate::workbench::driver::confinement::permissions::Network;
 use crate::workbench::driver::confinement::readable::SHARED_MEMORY;
 use crate::workbench::text::format::with_path;
 
@@ -34,8 +35,9 @@ pub(super) fn restrict_thread(
     writable: &[PathBuf],
     readable: &[PathBuf],
     has_shared_memory: bool,
+    network: Network,
 ) -> io::Result<()> {
-    let mut rules = new_rules().map_err(io::Error::other)?;
+    let mut rules = new_rules(network).map_err(io::Error::other)?;
     for folder in writable {
         let access = (AccessFs::from_all(VERSION) | AccessFs::ResolveUnix)
             & !(AccessFs::MakeChar | AccessFs::MakeBlock);
@@ -69,7 +71,7 @@ pub(super) fn restrict_thread(
 
 /// Returns what this kernel's Landlock cannot refuse, or an error without Landlock.
 pub(in crate::workbench::driver::confinement) fn lacks() -> io::Result<Vec<&'static str>> {
-    new_rules()
+    new_rules(Network::None)
         .map_err(|_| io::Error::other("Landlock is disabled, or the kernel is older than Linux 6.2"))?;
     let rules = || Ruleset::default().set_compatibility(CompatLevel::HardRequirement);
     let trials = [
@@ -85,14 +87,20 @@ pub(in crate::workbench::driver::confinement) fn lacks() -> io::Result<Vec<&'sta
     Ok(trials.into_iter().filter_map(|(rules, lack)| rules.is_err().then_some(lack)).collect())
 }
 
-fn new_rules() -> Result<RulesetCreated, RulesetError> {
+fn new_rules(network: Network) -> Result<RulesetCreated, RulesetError> {
+    // Abstract sockets belong to a network, and the tracer needs them for TCP and UDP.
+    let scopes = if network == Network::None {
+        Scope::Signal | Scope::AbstractUnixSocket
+    } else {
+        Scope::Signal.into()
+    };
     Ruleset::default()
         .set_compatibility(CompatLevel::HardRequirement)
         .handle_access(AccessFs::from_all(VERSION))?
         // `lacks` lists the others. This level also adapts the rights of a folder to a file.
         .set_compatibility(CompatLevel::BestEffort)
         .handle_access(AccessFs::ResolveUnix)?
-        .scope(Scope::Signal | Scope::AbstractUnixSocket)?
+        .scope(scopes)?
         .create()
 }
 

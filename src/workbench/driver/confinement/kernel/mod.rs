@@ -19,6 +19,6 @@ pub(super) fn restrict_thread(
     has_shared_memory: bool,
     network: Network,
 ) -> io::Result<()> {
-    files::restrict_thread(writable, readable, has_shared_memory)?;
+    files::restrict_thread(writable, readable, has_shared_memory, network)?;
     network::restrict_thread(network)
 }

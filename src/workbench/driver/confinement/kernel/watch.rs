@@ -81,7 +81,7 @@ impl Shared {
     fn enforce(&self) {
         let Limits { mebibytes, processes } = self.limits;
         for family in self.families().into_values() {
-            let excess = if family.len() > processes {
+            let excess = if family.iter().filter(|process| !process.has_ended).count() > processes {
                 format!(
                     "the submission was stopped: a node had more than {processes} processes ({MAX_PROCESSES})"
                 )
