@@ -4,10 +4,10 @@ use clap::{Arg, ArgAction, Command};
 
 use crate::cli::print::shell::program_name;
 use crate::workbench::text::flag::{
-    AGAINST, AT, BIN, CONCURRENCY, CSV, DATA, DISK, FAULT, FLAMEGRAPH, FLOOD, FOR, FROM, Flag, GREP, HIDE,
+    AGAINST, AT, BIN, CONCURRENCY, CSV, DATA, FAULT, FLAMEGRAPH, FLOOD, FOR, FROM, Flag, GREP, HIDE,
     INITIAL_VALUE, JOBS, JSON, KEEP_GOING, LAST, LATENCY, LIST, LOG_LEVEL, MAX_SLOWDOWN, MOMENT, NEMESIS,
-    NODE, NODE_COUNT, OP, PLAN, RATE, REPORT, REQUESTS, SEED, SEEDS, SHRINK, SIM, SUBMISSIONS, TASK,
-    TIME_LIMIT, TO, TRACE, TYPE, WORKLOAD,
+    NODE, NODE_COUNT, OP, PLAN, RATE, REPORT, SEED, SEEDS, SHRINK, SIM, SUBMISSIONS, TASK, TIME_LIMIT, TO,
+    TRACE, TYPE, WORKLOAD,
 };
 
 /// A heading, and its options.
@@ -55,8 +55,8 @@ const ALL: [ShortHelp; 7] = [
         name: "bench",
         about: "Measure the throughput, CPU time, memory and latency of nodes",
         groups: &[
-            ("Nodes", &[BIN, NODE_COUNT, DISK, AGAINST, MAX_SLOWDOWN]),
-            ("Load", &[WORKLOAD, TASK, REQUESTS, TIME_LIMIT, FLOOD, CONCURRENCY, RATE]),
+            ("Nodes", &[BIN, NODE_COUNT, AGAINST, MAX_SLOWDOWN]),
+            ("Load", &[WORKLOAD, TIME_LIMIT, FLOOD, CONCURRENCY, RATE]),
             ("Output", &[FLAMEGRAPH, JSON]),
         ],
         example: "-w broadcast --bin ./node.py",

@@ -74,22 +74,27 @@ pub(super) fn compare(programs: &[ProgramFigures]) -> Vec<Comparison> {
 /// The comparisons share the [`RISK`], so that equal programs differ in one of 20 runs with any number of loads.
 #[expect(clippy::cast_precision_loss, reason = "there are few loads")]
 pub(super) fn conclusion(first: &str, comparisons: &[Comparison]) -> String {
-    let mut differences = Vec::new();
-    for Comparison { program, load, cpu_us_per_message: cpu, .. } in comparisons {
-        let Some([low, high]) =
-            cpu.as_ref().and_then(|cpu| cpu.interval_with(RISK / comparisons.len() as f64))
-        else {
-            return "unknown: it needs the CPU time of each program in two rounds or more".to_owned();
-        };
-        if !(low..=high).contains(&1.0) {
-            let side = if high < 1.0 { "more" } else { "less" };
-            differences.push(format!("{side} CPU time than {program} ({load})"));
-        }
+    let risk = RISK / comparisons.len() as f64;
+    let measured: Vec<_> = comparisons
+        .iter()
+        .filter_map(|one| Some((one, one.cpu_us_per_message.as_ref()?.interval_with(risk)?)))
+        .collect();
+    if measured.is_empty() {
+        return "unknown: it needs two rounds, and the CPU time, which only Linux shows".to_owned();
     }
+    if let Some((load, obstacle)) = measured.iter().find_map(|(one, _)| Some((one.load, one.unequal_work()?)))
+    {
+        return format!("unknown, because {obstacle} ({load})");
+    }
+
+    let different = measured.into_iter().filter(|(_, [low, high])| !(low..=high).contains(&&1.0));
+    let differences = list(different.map(|(Comparison { program, load, .. }, [_, high])| {
+        format!("{} CPU time than {program} ({load})", if high < 1.0 { "more" } else { "less" })
+    }));
     if differences.is_empty() {
         return "no difference was measured in CPU time".to_owned();
     }
-    format!("{first} needs {}", list(differences))
+    format!("{first} needs {differences}")
 }
 
 impl Comparison {
@@ -115,6 +120,17 @@ impl Comparison {
                 .filter(|_| figures.load != Load::Flood),
             backlog: figures.has_backlog() || base.has_backlog(),
             has_more_errors: error_share(base) > error_share(figures) + ERROR_SHARE_MARGIN,
+        }
+    }
+
+    /// Returns why the first program may have done less work than the other one.
+    pub(super) const fn unequal_work(&self) -> Option<&'static str> {
+        if self.backlog {
+            Some("a backlog remained")
+        } else if self.has_more_errors {
+            Some("it responded with more errors, which can be cheaper")
+        } else {
+            None
         }
     }
 

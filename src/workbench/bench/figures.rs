@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use super::measurement::{Measurement, Round, TypeMeasurement};
 use super::settings::{Candidate, Load};
+use super::usage::is_in_memory;
 
 #[derive(Serialize)]
 pub(crate) struct ProgramFigures {
@@ -173,14 +174,8 @@ pub(crate) struct Percentiles {
 impl Disk {
     /// `has_written` is whether a node has written a file in its data folder.
     pub(super) fn of(candidate: &Candidate, has_written: bool) -> Self {
-        /// The type of a tmpfs in `statfs(2)`.
-        const TMPFS: i128 = 0x0102_1994;
-
-        let is_in_memory = || {
-            rustix::fs::statfs(&candidate.program.data).is_ok_and(|system| i128::from(system.f_type) == TMPFS)
-        };
         match (has_written, candidate.has_disk) {
-            (true, _) if is_in_memory() => Self::InMemory,
+            (true, _) if is_in_memory(&candidate.program.data) => Self::InMemory,
             (true, _) => Self::Included,
             (false, true) => Self::Unused,
             (false, false) => Self::NoFolder,

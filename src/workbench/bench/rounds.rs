@@ -23,6 +23,9 @@ const LINGER_TIME: Duration = Duration::from_millis(50);
 /// The time limit, divided by the length of a comparison's long round. That shows work which starts late, as on a timer.
 const LONG_ROUND_DIVISOR: u32 = 3;
 
+/// A load gets no further processes after this multiple of its time. Starts and waits for a quiet cluster can be slow.
+const RESTARTS_FACTOR: u32 = 3;
+
 /// The default rates, as fractions of the [`rate_limit`].
 const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
 
@@ -145,6 +148,7 @@ impl<'a> Runner<'a> {
             let planned = length * stage.shares() / all_shares;
             let mut duration = planned;
             let mut spent = Duration::ZERO;
+            let deadline = Instant::now() + planned * RESTARTS_FACTOR;
             loop {
                 if session.is_exhausted() {
                     drop(session);
@@ -157,9 +161,14 @@ impl<'a> Runner<'a> {
                     None => session.measure(duration, measurement)?,
                 }
 
-                spent += started.elapsed();
+                // The wait for a quiet cluster is no part of its load.
+                spent = if settings.node_count() > 1 {
+                    measurement.current.elapsed
+                } else {
+                    spent + started.elapsed()
+                };
                 duration = planned.saturating_sub(spent);
-                if duration.is_zero() || !session.is_exhausted() {
+                if duration.is_zero() || !session.is_exhausted() || Instant::now() > deadline {
                     break;
                 }
             }

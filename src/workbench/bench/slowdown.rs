@@ -63,7 +63,7 @@ impl MaxSlowdown {
         };
         format!(
             "{load}: {first} needs {mean:+.1} % CPU time compared with {program} \
-             (95 % interval: {low:+.1} to {high:+.1} %): {result}"
+             (95 % interval over all looks: {low:+.1} to {high:+.1} %): {result}"
         )
     }
 
@@ -83,15 +83,8 @@ impl MaxSlowdown {
 
     /// Returns why the CPU times cannot show that the first program is fast enough.
     fn obstacle(self, comparison: &Comparison) -> Option<&'static str> {
-        if comparison.backlog {
-            Some("a backlog remained")
-        } else if comparison.has_more_errors {
-            Some("it responded with more errors, which can be cheaper")
-        } else if self.is_long_round_slow(comparison) == Some(true) {
-            Some("it was too slow in a longer round")
-        } else {
-            None
-        }
+        let is_slow = self.is_long_round_slow(comparison) == Some(true);
+        comparison.unequal_work().or_else(|| is_slow.then_some("it was too slow in a longer round"))
     }
 
     /// Returns `None` if the long round agrees with the short ones.

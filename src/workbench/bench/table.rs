@@ -89,8 +89,11 @@ pub(super) fn has_types(program: &ProgramFigures) -> bool {
 pub(super) fn type_table(program: &ProgramFigures) -> Vec<Row> {
     let mut rows = vec![["load: type", "responses", "share", "p50", "p99", "max"].map(str::to_owned).into()];
     for figures in &program.loads {
+        // Without the queued requests, the latencies would be too low.
+        let is_complete = figures.unfinished == 0;
         for of_type in &figures.types {
-            let [p50, _, p99, _, max] = of_type.latency_us.measured().map(time_if_known);
+            let [p50, _, p99, _, max] =
+                of_type.latency_us.measured().map(|micros| time_if_known(micros.filter(|_| is_complete)));
             let share = significant(100.0 * of_type.responses as f64 / figures.responses as f64) + " %";
             rows.push(vec![
                 format!("{}: {}", figures.load, of_type.kind),
@@ -243,7 +246,7 @@ fn responses(program: &ProgramFigures) -> String {
     }
     let percent = brief(100.0 * errors.values().sum::<u64>() as f64 / responses as f64);
     let codes = list(errors.into_iter().map(|(code, number)| format!("{} with code {code}", count(number))));
-    format!("{checked}, of which {percent} % are errors that the workload allows: {codes}")
+    format!("{checked}, of which {percent} % are allowed errors: {codes}")
 }
 
 #[cfg(test)]

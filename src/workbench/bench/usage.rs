@@ -49,6 +49,14 @@ pub(super) fn driver_cpu() -> Duration {
     Duration::ZERO
 }
 
+/// Whether a folder is on a tmpfs.
+pub(super) fn is_in_memory(folder: &Path) -> bool {
+    /// Its type in `statfs(2)`.
+    const TMPFS: i128 = 0x0102_1994;
+
+    rustix::fs::statfs(folder).is_ok_and(|system| i128::from(system.f_type) == TMPFS)
+}
+
 /// Returns the fields 14 to 17 of `stat`. Field 2 is a name in parentheses, with any characters.
 fn parse_times(stat: &str) -> Option<[Duration; 4]> {
     let (_, after_name) = stat.rsplit_once(')')?;

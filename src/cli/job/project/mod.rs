@@ -107,7 +107,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         if selects_program(&given.flags) {
             return with_other_program(
                 &given,
-                &release::select(read().unwrap_or_default(), &given),
+                &read().and_then(|entries| release::select(entries, &given)).unwrap_or_default(),
                 folder,
                 typed,
             );
@@ -118,7 +118,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         place::enter(folder, &command, &mut given.flags)?;
     }
 
-    let mut entries = release::select(read()?, &given);
+    let mut entries = release::select(read()?, &given)?;
     let all_keys = Some((program.clone(), entries.clone()));
     let followed = last_task::follow(&mut entries, &given)?;
     let build = build_for(&given, &entries, here)?;

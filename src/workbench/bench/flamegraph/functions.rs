@@ -20,7 +20,7 @@ const LIBRARY: &str =
     "messenger simd_json simdutf8 mio rustix slab smallvec hdrhistogram redb fastrand signal_hook";
 
 /// The crates whose time counts for their caller.
-const SHARED: &str = "core alloc std hashbrown foldhash memchr itoa serde serde_core";
+const SHARED: &str = "core alloc std hashbrown foldhash memchr itoa zmij wide log lru crc32fast twox_hash futures_util serde serde_core";
 
 /// Whether the innermost function that belongs to the library or to the user's crates is the library's.
 pub(super) fn is_of_library<'a>(functions: impl Iterator<Item = &'a str>) -> bool {
@@ -29,7 +29,7 @@ pub(super) fn is_of_library<'a>(functions: impl Iterator<Item = &'a str>) -> boo
         functions.filter_map(|function| Some(function.trim_start_matches(['<', '&']).split_once("::")?.0));
     // `<T as core::Clone>::clone` names no crate of its type.
     crates
-        .find(|name| !name.contains([' ', '[', '(']) && !has(SHARED, name))
+        .find(|name| !name.contains([' ', '[', '(', '>']) && !has(SHARED, name))
         .is_some_and(|name| has(LIBRARY, name))
 }
 
@@ -112,7 +112,15 @@ mod tests {
         let handler = "<bank::Shard as messenger::TypedHandler>::on_request";
         for (stack, expected) in [
             (&["memcpy", "alloc::vec::Vec<T>::push", handler, "messenger::node::run"][..], false),
-            (&["<T as core::Clone>::clone", "<messenger::json::Tape>::parse", handler], true),
+            (
+                &[
+                    "<u64>::count_ones",
+                    "<T as core::Clone>::clone",
+                    "<messenger::json::Tape>::parse",
+                    handler,
+                ],
+                true,
+            ),
             (&["main.handle", "runtime.goexit"], false),
         ] {
             assert_eq!(is_of_library(stack.iter().copied()), expected, "{stack:?}");

@@ -166,8 +166,8 @@ impl<'a> Report<'a> {
         let detail = match (&self.settings.source, self.echo_size()) {
             (Source::File(script), _) => format!(" of {}", script.name),
             (_, Some(size)) => format!(" of {} bytes", thousands(size)),
-            (Source::Task, None) => " as in the task".to_owned(),
-            (Source::Mix, None) => String::new(),
+            (Source::Task, None) if self.settings.mix == Mix::Broadcast => " with half reads".to_owned(),
+            (Source::Mix | Source::Task, None) => String::new(),
         };
         match (self.settings.name(), self.settings.node_count()) {
             (name, 1) => format!("{name}{detail}"),

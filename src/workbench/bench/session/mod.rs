@@ -15,9 +15,10 @@ use super::network::{INBOX_MAX, Network};
 use super::pacer::{Due, Pacer};
 use super::probe::{LATENCY_MAX, Probe, Times};
 use super::process::{self, Process};
-use super::settings::{Load, Observer, Settings};
+use super::settings::{Load, Observer, Settings, Source};
 use super::traffic::Traffic;
 use super::usage::{Usage, driver_cpu};
+use crate::wire::error::ErrorCode;
 
 /// Minimum timeout of `init`, which includes the start of the program.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,6 +48,7 @@ pub(super) struct Session<'a> {
     processes: Vec<Process<'a>>,
     network: Network,
     mix: Mix,
+    has_script: bool,
     observer: &'a dyn Observer,
     started: Instant,
     timeout: Duration,
@@ -68,6 +70,7 @@ impl<'a> Session<'a> {
         let mut session = Self {
             processes,
             mix: settings.mix,
+            has_script: matches!(settings.source, Source::File(_)),
             observer,
             started: Instant::now(),
             timeout: settings.timeout.max(INIT_TIMEOUT),
@@ -169,8 +172,13 @@ impl<'a> Session<'a> {
         let purpose = if self.network.is_cluster() { Purpose::Check } else { Purpose::Load };
         let timeout = self.timeout;
         let deadline = self.now() + timeout;
-        while let Some(code) =
-            self.round_trip(node, purpose, Duration::MAX)?.and_then(|response| response.error)
+        // Any other error can be the right response to a user's request.
+        let has_script = self.has_script;
+        let is_unready = |code: &ErrorCode| !has_script || *code == ErrorCode::TEMPORARILY_UNAVAILABLE;
+        while let Some(code) = self
+            .round_trip(node, purpose, Duration::MAX)?
+            .and_then(|response| response.error)
+            .filter(is_unready)
         {
             if self.now() >= deadline {
                 return Err(Error::Node(node, NodeError::NoSuccess { code, timeout }));

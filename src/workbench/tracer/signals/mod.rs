@@ -14,7 +14,6 @@ use super::files::descriptors::Watch;
 use super::node::Node;
 use super::ptrace::procfs::{self, state_letter};
 use super::threads::thread::{PendingSignal, Resume, State, Wait};
-use crate::reactor::ending_signals;
 
 /// The threads that may receive a signal.
 #[derive(Clone, Copy)]
@@ -33,9 +32,8 @@ impl Node {
         let is_of_library = |process: &Pid| {
             let signals = procfs::signals(*process);
             !signals.has_handler(libc::SIGUSR2)
-                && ending_signals()
+                && [libc::SIGHUP, libc::SIGTERM, libc::SIGUSR1]
                     .into_iter()
-                    .chain([libc::SIGUSR1])
                     .all(|signal| signals.has_handler(signal))
         };
         let leaders =

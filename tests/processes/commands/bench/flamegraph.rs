@@ -130,8 +130,12 @@ fn each_program_has_a_picture_in_which_names_stay_text() {
     assert_eq!(bench.read("flamegraph-against-1.folded"), "#1;other 1\n");
     let difference = bench.read("flamegraph-diff-1.svg");
     assert!(
-        difference.contains("[u8: 1]&gt; (1 samples, 100.00%; +100.00%)"),
-        "the first program is the later one"
+        difference.contains("[u8: 1]&gt; (1 samples, 100.00%; 0.00%)"),
+        "one sample is no clear change: {difference}"
+    );
+    assert!(
+        stdout.contains("100.0 %  other") && stdout.contains("no function has clearly changed"),
+        "{stdout}"
     );
 
     for (file, function) in images.into_iter().zip([r"<b>\u{7}&f<fn() → [u8: 1]>", "other"]) {

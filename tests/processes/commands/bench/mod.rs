@@ -286,7 +286,11 @@ fn programs_take_turns_and_their_names_stay_text() {
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");
     assert!(stdout.contains("× the messages/s"), "{stdout}");
-    assert_eq!(fs::read_to_string(bench.0.join("turns")).unwrap(), "a<b><b>aa<b>");
+    let turns = fs::read_to_string(bench.0.join("turns")).unwrap();
+    assert!(
+        turns.len() == 12 && turns.as_bytes().chunks(4).all(|round| matches!(round, b"a<b>" | b"<b>a")),
+        "{turns}"
+    );
 
     let html = bench.read("index.html");
     let page = roxmltree::Document::parse(html.strip_prefix("<!DOCTYPE html>").unwrap()).unwrap();
