@@ -234,6 +234,6 @@ fn a_link_of_a_submission_does_not_open_a_solution() {
     .unwrap();
     symlink("../../solution.py", root.join("class/a/start")).unwrap();
     symlink("class", root.join("link")).unwrap();
-    let output = run_in(&root, "grade suite.toml --submissions link --bin ./start --json", 2);
+    let output = run_in(&root, "grade suite.toml --submissions link --bin ./start --json", 1);
     assert!(output.contains("a submission cannot read"), "{output}");
 }

@@ -27,12 +27,12 @@ pub(super) enum Receiver {
 impl Node {
     /// Sends SIGUSR1 to each process that handles signals as this library does. Returns whether there is one.
     ///
-    /// Go and Ruby also handle SIGUSR2, and Node.js does not handle SIGHUP.
+    /// Go and Ruby also handle SIGUSR2. Node.js does not handle SIGBUS, as Rust's runtime does.
     pub(crate) fn request_metrics(&mut self) -> bool {
         let is_of_library = |process: &Pid| {
             let signals = procfs::signals(*process);
             !signals.has_handler(libc::SIGUSR2)
-                && [libc::SIGHUP, libc::SIGTERM, libc::SIGUSR1]
+                && [libc::SIGBUS, libc::SIGTERM, libc::SIGUSR1]
                     .into_iter()
                     .all(|signal| signals.has_handler(signal))
         };
