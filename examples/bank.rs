@@ -50,7 +50,14 @@ impl TypedHandler for Shard {
                 if FIRST_BALANCE + self.changes[from] < amount.into() {
                     return Err(RpcError::precondition_failed("the balance is too low"));
                 }
-                cx.deliver_with(owner(&cx.cluster().clone(), to), &Message::Credit { to, amount })?;
+                let cluster = cx.cluster().clone();
+                if owner(&cluster, to) == owner(&cluster, from) {
+                    // A delivery to this node would cost further commits.
+                    self.changes[to] += i64::from(amount);
+                    self.credits += 1;
+                } else {
+                    cx.deliver_with(owner(&cluster, to), &Message::Credit { to, amount })?;
+                }
                 self.changes[from] -= i64::from(amount);
                 self.debits += 1;
                 cx.snapshot_with(self)?;
