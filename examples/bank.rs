@@ -33,6 +33,13 @@ struct Shard {
     credits: u64,
 }
 
+impl Shard {
+    fn credit(&mut self, account: usize, amount: u32) {
+        self.changes[account] += i64::from(amount);
+        self.credits += 1;
+    }
+}
+
 impl TypedHandler for Shard {
     type Body<'a> = Message;
 
@@ -53,8 +60,7 @@ impl TypedHandler for Shard {
                 let cluster = cx.cluster().clone();
                 if owner(&cluster, to) == owner(&cluster, from) {
                     // A delivery to this node would cost further commits.
-                    self.changes[to] += i64::from(amount);
-                    self.credits += 1;
+                    self.credit(to, amount);
                 } else {
                     cx.deliver_with(owner(&cluster, to), &Message::Credit { to, amount })?;
                 }
@@ -64,8 +70,7 @@ impl TypedHandler for Shard {
                 cx.reply_with(request, &Message::TransferOk)
             }
             Message::Credit { to, amount } if to < ACCOUNTS => {
-                self.changes[to] += i64::from(amount);
-                self.credits += 1;
+                self.credit(to, amount);
                 cx.snapshot_with(self)
             }
             Message::Read => cx.wait(request, read),

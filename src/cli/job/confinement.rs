@@ -79,9 +79,8 @@ impl SubmissionArgs {
         given: &Flags,
     ) -> io::Result<Option<Confinement>> {
         let of_reports = || [store].into_iter().chain(job.plan.as_deref()).find_map(current_submission);
-        let (Some(program), Some(entry)) = (&job.bin, self.submission.clone().or_else(of_reports)) else {
-            return Ok(None);
-        };
+        let Some(program) = &job.bin else { return Ok(None) };
+        let Some(entry) = self.submission.clone().or_else(of_reports) else { return Ok(None) };
         let AllowanceArgs { pass_env, allow_read, allow_network, max_memory, max_processes, unconfined } =
             &self.allowance;
         if !unconfined {

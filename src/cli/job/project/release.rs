@@ -18,16 +18,8 @@ pub(super) fn select(mut entries: Vec<Entry>, given: &Given<'_>) -> io::Result<V
         return Err(bin.error("this program could be stale: expected the key `bench-build` too"));
     }
 
-    // A program of `--bin` in another folder is from the usual build.
-    let folder = find(&entries, KEYS[0].0).and_then(|entry| Path::new(entry.text().ok()?).parent());
-    let is_beside =
-        |bin| folder.is_none_or(|folder| Path::new(bin).parent().is_some_and(|own| own.ends_with(folder)));
-    let is_usual = |bin| {
-        find(&entries, "bin").is_some_and(|entry| entry.text().is_ok_and(|usual| Path::new(usual) == bin))
-    };
     let applies = given.command.get_name() == "bench"
-        && given.flags.value(BIN).is_none_or(|bin| is_beside(bin) && !is_usual(Path::new(bin)));
-
+        && given.flags.value(BIN).is_none_or(|bin| is_of_bench_build(Path::new(bin), &entries));
     for (key, replaced) in KEYS {
         let Some(index) = entries.iter().position(|entry| entry.key == key) else { continue };
         let mut entry = entries.remove(index);
@@ -38,4 +30,11 @@ pub(super) fn select(mut entries: Vec<Entry>, given: &Given<'_>) -> io::Result<V
         }
     }
     Ok(entries)
+}
+
+/// Whether a program of `--bin` is beside that of `bench-bin`, and is not that of `bin`.
+fn is_of_bench_build(program: &Path, entries: &[Entry]) -> bool {
+    let path_of = |key| find(entries, key).and_then(|entry| entry.text().ok()).map(Path::new);
+    let is_in = |folder| program.parent().is_some_and(|own| own.ends_with(folder));
+    path_of("bench-bin").and_then(Path::parent).is_none_or(is_in) && path_of("bin") != Some(program)
 }

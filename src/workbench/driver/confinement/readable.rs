@@ -162,7 +162,9 @@ fn languages(Permissions { folder, program, .. }: &Permissions) -> BTreeSet<Path
     paths.flat_map(fs::canonicalize).filter(|path| !is_too_wide(path)).collect()
 }
 
-/// Returns a command if it exists, its installation, and that of its target. `submission` is the folder of that.
+/// Returns a command if it exists, its installation, and that of its target.
+///
+/// Of an installation that contains the folder `submission`, it returns only the libraries.
 fn with_installations(command: PathBuf, submission: &Path) -> Vec<PathBuf> {
     let installation = |command: &Path| {
         let commands =

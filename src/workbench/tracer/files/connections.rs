@@ -198,16 +198,17 @@ pub(crate) fn note_contact(nodes: &[Vec<i32>], waits: &mut Waits) {
             all_peers.extend(peers.into_iter().filter(|port| *port != 0 && !own.contains(port)));
             all_ports.extend(own);
             waits.has_udp_socket |= nodes.len() > 1 && tables.ports(&UDP, REMOTE_ADDRESS).contains(&0);
-            servers.push(tables);
+            servers.push(processes);
         }
     }
 
     waits.has_unix_servers |= unix_servers > 1;
     waits.has_outside_connection |= !all_peers.is_subset(&all_ports);
     waits.has_connected_nodes |= !all_peers.is_disjoint(&all_ports);
-    if let [first, _, ..] = &servers[..] {
+    if servers.len() > 1 {
         // Those at the first look can be from an earlier program with the same port.
-        let closed = first.closed_connections(&servers.iter().flat_map(Tables::listening_ports).collect());
+        let closed = Tables::of(&servers.into_iter().flatten().copied().map(Pid::from_raw).collect())
+            .closed_connections();
         waits.has_connected_nodes |=
             !closed.is_subset(waits.closed_connections.get_or_insert_with(|| closed.clone()));
     }
@@ -269,31 +270,24 @@ impl Tables {
         addresses.filter_map(|address| parse_port(&address)).collect()
     }
 
-    fn listening_ports(&self) -> BTreeSet<u16> {
+    /// Returns both ports of each connection that has ended in the last minute, if one of these sockets listens on either.
+    fn closed_connections(&self) -> BTreeSet<[u16; 2]> {
+        const TIME_WAIT: &str = "06";
         const LISTEN: &str = "0A";
 
-        let port = |row: &str| {
-            let [_, local, _, LISTEN, _, _, _, _, _, inode, ..] =
-                row.split_ascii_whitespace().collect::<Vec<_>>()[..]
-            else {
-                return None;
-            };
-            parse_port(local).filter(|_| inode.parse().is_ok_and(|inode| self.inodes.contains(&inode)))
-        };
-        (self.text("tcp") + &self.text("tcp6")).lines().filter_map(port).collect()
-    }
-
-    /// Returns both ports of each connection to one of these ports that has ended in the last minute.
-    fn closed_connections(&self, ports: &BTreeSet<u16>) -> BTreeSet<[u16; 2]> {
-        const TIME_WAIT: &str = "06";
-
-        let closed = |row: &str| {
-            let fields: Vec<_> = row.split_ascii_whitespace().skip(LOCAL_ADDRESS).take(3).collect();
-            let [local, remote, TIME_WAIT] = fields[..] else { return None };
-            Some([parse_port(local)?, parse_port(remote)?])
-        };
-        let text = self.text("tcp") + &self.text("tcp6");
-        text.lines().filter_map(closed).filter(|ends| ends.iter().any(|port| ports.contains(port))).collect()
+        let (mut closed, mut listening) = (BTreeSet::new(), BTreeSet::new());
+        for row in (self.text("tcp") + &self.text("tcp6")).lines() {
+            let fields: Vec<_> = row.split_ascii_whitespace().collect();
+            let [_, local, remote, state, _, _, _, _, _, inode, ..] = fields[..] else { continue };
+            let (Some(local), Some(remote)) = (parse_port(local), parse_port(remote)) else { continue };
+            if state == TIME_WAIT {
+                closed.insert([local, remote]);
+            } else if state == LISTEN && inode.parse().is_ok_and(|inode| self.inodes.contains(&inode)) {
+                listening.insert(local);
+            }
+        }
+        closed.retain(|ends| ends.iter().any(|port| listening.contains(port)));
+        closed
     }
 
     fn text(&self, table: &str) -> String {
