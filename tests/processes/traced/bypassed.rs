@@ -50,7 +50,9 @@ for line in sys.stdin:
             send(peer, type="beat")
         print(body["element"], file=open("all.log", "a"), flush=True)
         if mode == "names":
-            open(f"{me}/{body['element']}", "w").close()
+            print(1, file=open(f"{me}/{body['element']}", "w"), flush=True)
+        os.makedirs("logs", exist_ok=True)
+        print(line, file=open(f"logs/{me}-{len(os.listdir('logs'))}", "w"), flush=True)
         if mode == "shared":
             elements.update(int(word) for word in open("all.log") if word[0] != "n")
         if mode == "tcp":

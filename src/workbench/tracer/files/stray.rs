@@ -2,7 +2,7 @@
 //!
 //! A file has state if the node writes it before a power loss, and reads it afterwards. A node does not read its log, and a
 //! runtime fills its caches before the node reads its stdin. A file that the node syncs has state too.
-//! So has a folder that it lists afterwards, if it has created several files there.
+//! So has a folder that it lists afterwards, if it has created several nearly empty files there.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::{self, Metadata};
@@ -13,8 +13,11 @@ use std::time::SystemTime;
 /// Maximum files that are remembered from one boot to the next.
 pub(super) const FILES_MAX: usize = 100_000;
 
-/// This many names in a listed folder are state. Fewer can be a lock and logs.
+/// This many names in a listed folder are state. Fewer can be locks and unused logs.
 const NAMES_MIN: usize = 3;
+
+/// Maximum bytes of a file whose name is its state. A line of a log is longer.
+const MARK_BYTES_MAX: u64 = 8;
 
 /// The device, the inode and the time of creation. A file keeps them if it is renamed.
 pub(super) type Identity = (u64, u64, Option<SystemTime>);
@@ -58,15 +61,14 @@ impl StrayFiles {
         }
     }
 
-    /// An import lists the working folder, so only empty files count there.
-    pub(crate) fn note_listing(&mut self, folder: PathBuf, is_working_folder: bool) {
-        let counts = |path: &&PathBuf| match fs::read_dir(path) {
-            _ if !is_working_folder => path.symlink_metadata().is_ok(),
-            Ok(mut entries) => entries.next().is_none(),
-            Err(_) => path.symlink_metadata().is_ok_and(|file| !file.is_file() || file.len() == 0),
-        };
+    pub(crate) fn note_listing(&mut self, folder: PathBuf) {
         let below = self.surviving_names.range(folder.clone()..).take_while(|path| path.starts_with(&folder));
-        if below.filter(|path| path.parent() == Some(&folder)).filter(counts).nth(NAMES_MIN - 1).is_some() {
+        if below
+            .filter(|path| path.parent() == Some(&folder))
+            .filter(|path| is_only_name(path))
+            .nth(NAMES_MIN - 1)
+            .is_some()
+        {
             self.recovered = Some(folder);
         }
     }
@@ -78,6 +80,14 @@ impl StrayFiles {
     pub(crate) fn lose_power(&mut self) {
         self.survivors.extend(self.written.drain());
         self.surviving_names.append(&mut self.names);
+    }
+}
+
+/// Whether a path has too little in it to be a log, whose folder a rotation or an import lists.
+fn is_only_name(path: &Path) -> bool {
+    match fs::read_dir(path) {
+        Ok(mut entries) => entries.next().is_none(),
+        Err(_) => path.symlink_metadata().is_ok_and(|file| !file.is_file() || file.len() <= MARK_BYTES_MAX),
     }
 }
 

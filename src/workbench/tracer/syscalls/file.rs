@@ -164,11 +164,7 @@ impl Node {
         }
         match fs::metadata(paths::of_descriptor(tid, fd)) {
             Ok(file) if file.is_file() && is_write => self.faults.stray_files.note_write(&file),
-            Ok(file) if file.is_dir() => {
-                let is_working_folder =
-                    fs::read_link(format!("/proc/{tid}/cwd")).is_ok_and(|own| own == path);
-                self.faults.stray_files.note_listing(path, is_working_folder);
-            }
+            Ok(file) if file.is_dir() => self.faults.stray_files.note_listing(path),
             Ok(file) => self.faults.stray_files.note_read(&file, path),
             Err(_) => {}
         }
