@@ -2,7 +2,7 @@
 
 mod quiet;
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -22,6 +22,9 @@ use crate::wire::error::ErrorCode;
 
 /// Minimum timeout of `init`, which includes the start of the program.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The codes of a node that has not handled a request. Any other error can be the right response to a user's request.
+const UNHANDLED: RangeInclusive<i64> = ErrorCode::NOT_SUPPORTED.0..=ErrorCode::CRASH.0;
 
 /// Time between requests to a node that is not ready.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
@@ -48,7 +51,6 @@ pub(super) struct Session<'a> {
     processes: Vec<Process<'a>>,
     network: Network,
     mix: Mix,
-    has_script: bool,
     observer: &'a dyn Observer,
     started: Instant,
     timeout: Duration,
@@ -70,7 +72,6 @@ impl<'a> Session<'a> {
         let mut session = Self {
             processes,
             mix: settings.mix,
-            has_script: matches!(settings.source, Source::File(_)),
             observer,
             started: Instant::now(),
             timeout: settings.timeout.max(INIT_TIMEOUT),
@@ -92,7 +93,7 @@ impl<'a> Session<'a> {
 
         session.timeout = settings.timeout;
         for node in 0..settings.node_count() {
-            session.wait_for_success(node)?;
+            session.wait_for_success(node, &settings.source)?;
         }
         session.network.on_nodes_ready();
         Ok(session)
@@ -167,14 +168,12 @@ impl<'a> Session<'a> {
         Ok(usage.into_iter().collect())
     }
 
-    fn wait_for_success(&mut self, node: usize) -> Result<(), Error> {
+    fn wait_for_success(&mut self, node: usize, source: &Source) -> Result<(), Error> {
         // A refused write would make the later checks of a cluster fail.
         let purpose = if self.network.is_cluster() { Purpose::Check } else { Purpose::Load };
         let timeout = self.timeout;
         let deadline = self.now() + timeout;
-        // Any other error can be the right response to a user's request.
-        let has_script = self.has_script;
-        let is_unready = |code: &ErrorCode| !has_script || *code == ErrorCode::TEMPORARILY_UNAVAILABLE;
+        let is_unready = |code: &ErrorCode| !matches!(source, Source::File(_)) || UNHANDLED.contains(&code.0);
         while let Some(code) = self
             .round_trip(node, purpose, Duration::MAX)?
             .and_then(|response| response.error)

@@ -38,6 +38,11 @@ fn the_bodies_of_a_file_are_sent_in_a_loop_and_counted_by_type() {
         &bench.scripted(&format!("{TEN_REQUESTS} --requests own.jsonl"), 3, "body['in_reply_to'] += 50"),
         "wrong in_reply_to",
     );
+    let flags = format!("{TEN_REQUESTS} --requests own.jsonl --timeout 2");
+    super::assert_invalid(
+        &bench.scripted(&flags, 2, "body.update(type='error', code=10)"),
+        "no request succeeded",
+    );
 }
 
 #[test]
