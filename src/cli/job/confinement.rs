@@ -9,6 +9,7 @@ use clap::{Arg, Args};
 use super::flags::{Flags, name_of};
 use super::options::JobArgs;
 use super::plans::report_of;
+use super::project;
 use crate::args::whole_number;
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::SUBMISSIONS;
@@ -88,9 +89,9 @@ impl SubmissionArgs {
         }
 
         let folder = entry.canonicalize().map_err(with_path(&entry))?;
-        if store.is_relative() && !store.starts_with("..") {
+        if project::contains(&folder, store) {
             return Err(invalid(format!(
-                "--store: the submission could change the reports in {}; expected its store of the grade, outside its folder",
+                "the submission cannot be confined: its folder contains the store {}; expected a --store outside that folder",
                 store.display()
             )));
         }

@@ -237,3 +237,14 @@ fn a_link_of_a_submission_does_not_open_a_solution() {
     let output = run_in(&root, "grade suite.toml --submissions link --bin ./start --json", 1);
     assert!(output.contains("a submission cannot read"), "{output}");
 }
+
+#[test]
+fn a_store_in_the_folder_of_a_submission_is_refused() {
+    let Some(root) = class(TEST, &[("a", "")]) else { return };
+    let folder = root.join("class/a");
+    for store in ["store", "../a/store", folder.join("new/store").to_str().unwrap()] {
+        let flags = format!("--submission {} --store {store}", folder.display());
+        let output = run_in(&folder, &format!("test --no-project -w echo --bin ./node.py {flags}"), 254);
+        assert!(output.contains("its folder contains the store"), "{store}: {output}");
+    }
+}

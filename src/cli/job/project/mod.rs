@@ -23,6 +23,7 @@ use self::build::Build;
 use self::file::{Entry, Value, find};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
+pub(super) use self::place::contains;
 pub(in crate::cli) use self::programs::Programs;
 pub(super) use self::sim::fallback_note;
 use self::sim::{TimeKey, is_auto, is_sim};

@@ -27,7 +27,7 @@ pub(super) fn above(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Whether a file is in a folder or below it, by its name or behind a link. The file need not exist.
-pub(super) fn contains(folder: &Path, file: &Path) -> bool {
+pub(in crate::cli::job) fn contains(folder: &Path, file: &Path) -> bool {
     let (Ok(folder), Ok(file)) = (Path::new(".").join(folder).canonicalize(), path::absolute(file)) else {
         return false;
     };
