@@ -299,7 +299,8 @@ impl<'a> Session<'a> {
         mut probe: Option<&mut Probe>,
         measurement: &mut Measurement,
     ) -> Result<Duration, Error> {
-        let start = self.now();
+        // The requests of an open loop are due from the start of its schedule, also if this thread is late.
+        let start = if measurement.load.rate().is_some() { span.start } else { self.now() };
         let end = span.end;
         let mut pacer = Pacer::new(measurement.load, span, self.requests_left);
         pacer.include(self.network.pending().len());
