@@ -25,6 +25,8 @@ pub(crate) struct Waits {
     pub(crate) has_connected_nodes: bool,
     /// Whether a node in real time had a UDP socket that takes the datagrams of any sender.
     pub(crate) has_udp_socket: bool,
+    /// Whether a connection to the port of a node has ended in real time. The system does not show who opened it.
+    pub(crate) has_short_connections: bool,
     /// Whether several nodes in real time had Unix sockets with an address.
     pub(crate) has_unix_servers: bool,
     /// The ports of the nodes' connections that had ended at the first look in real time.

@@ -209,7 +209,7 @@ pub(crate) fn note_contact(nodes: &[Vec<i32>], waits: &mut Waits) {
         // Those at the first look can be from an earlier program with the same port.
         let closed = Tables::of(&servers.into_iter().flatten().copied().map(Pid::from_raw).collect())
             .closed_connections();
-        waits.has_connected_nodes |=
+        waits.has_short_connections |=
             !closed.is_subset(waits.closed_connections.get_or_insert_with(|| closed.clone()));
     }
 }
