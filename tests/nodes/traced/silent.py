@@ -2,6 +2,7 @@
 
 import fcntl
 import json
+import os
 import select
 import socket
 import subprocess
@@ -89,6 +90,18 @@ def on_echo_ping(_copies):
 def on_ping_ping(copies):
     for _ in range(int(copies)):
         send("n1" if me["node_id"] == "n0" else "n0", type="ping")
+
+
+def on_init_multiply():
+    send("n0", type="gossip")
+
+
+def on_gossip_multiply():
+    """Sends two messages. The system calls make the tracer preempt the node between two reads of stdin."""
+    for _ in range(8):
+        os.getpid()
+    for _ in range(2):
+        send("n0", type="gossip")
 
 
 def on_echo_chain(calls):

@@ -211,6 +211,13 @@ fn a_growing_storm_is_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn preemption_does_not_hide_a_growing_storm() {
+    let options = "--node-count 1 --rate 0 --time-limit 2";
+    assert_report(options, &["multiply"], UNKNOWN, &["nodes send without end", "gossip"]);
+}
+
+#[test]
 fn a_loop_that_writes_is_unknown() {
     assert_report("", &["write_forever"], UNKNOWN, &["without end", "spam"]);
 }
