@@ -18,7 +18,7 @@ pub(super) const COMPARED: &str = "  compared two runs of each seed, and found n
 
 /// Returns the line that counts seeds, messages and faults.
 pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
-    let Findings { seeds, unknown, messages, simulated, combined, .. } = findings;
+    let Findings { seeds, unknown, messages, simulated, tally, .. } = findings;
     let elapsed = elapsed.as_secs_f64();
     #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
     let rate = *seeds as f64 / elapsed.max(0.001);
@@ -28,7 +28,7 @@ pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
         0 => String::new(),
         count => format!(", {count} unknown"),
     };
-    let faults = fault_list(&combined.faults);
+    let faults = fault_list(&tally.faults);
 
     format!(
         "{}{unknown}, {rate:.decimals$} a second, {:.0} s simulated in {elapsed:.1} s, {messages} messages; faults: {faults}",
@@ -80,8 +80,9 @@ pub(super) fn without_clients(findings: &Findings) -> Option<String> {
 /// Returns the last lines of a search in which no seed has failed.
 pub(super) fn gaps(findings: &Findings, task: Option<&Task>) -> Vec<String> {
     let label = task.map(|task| format!("task {}: ", task.name)).unwrap_or_default();
-    let is_shown = findings.verdict() == Verdict::Valid || findings.gaps.first_blocking().is_some();
-    let lines = findings.gaps.lines().map(|line| format!("{label}{line}")).chain(findings.gaps.help());
+    let is_shown = findings.verdict() == Verdict::Valid || findings.tally.gaps.first_blocking().is_some();
+    let lines =
+        findings.tally.gaps.lines().map(|line| format!("{label}{line}")).chain(findings.tally.gaps.help());
     lines.filter(|_| is_shown && findings.failures.count() == 0).collect()
 }
 
@@ -156,7 +157,7 @@ pub(super) fn no_failure(findings: &Findings) -> String {
     };
     if findings.verdict() == Verdict::Valid {
         format!("no seed failed: {} of {seeds} are valid{}", seeds - unknown, short(", and"))
-    } else if let Some(gap) = findings.gaps.first_blocking() {
+    } else if let Some(gap) = findings.tally.gaps.first_blocking() {
         format!("no seed failed, but the result is UNKNOWN: {}", gap.name())
     } else {
         format!(

@@ -19,7 +19,6 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::flag::PLAN;
 use crate::workbench::text::format::{counted, with_path};
-use crate::workbench::verdict::decision::decide;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
 
@@ -81,7 +80,7 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         if merged.findings.failures.count() > 0 {
             print_note(&gap);
         }
-        merged.findings.gaps.add(gap);
+        merged.findings.tally.gaps.add(gap);
     }
 
     let (verdict, mut conclusion) = merged.conclude();
@@ -90,7 +89,7 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         print_note(&"the search has no --bin, so it has tested the nodes of the program that ran it");
     }
     let task = search.and_then(|(search, _)| search.task);
-    let is_decided = verdict == Verdict::Valid || merged.findings.gaps.first_blocking().is_some();
+    let is_decided = verdict == Verdict::Valid || merged.findings.tally.gaps.first_blocking().is_some();
     let gaps = if is_decided { lines::gaps(&merged.findings, task.as_ref()) } else { Vec::new() };
     if args.json {
         for line in gaps {
@@ -99,11 +98,11 @@ pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
         print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
     } else {
         // Scripts read the last line. It is the verdict, unless a gap qualifies that.
-        let place = if merged.findings.gaps.qualify_pass(args.strict) { conclusion.len() } else { 0 };
+        let place = if merged.findings.tally.gaps.qualify_pass(args.strict) { conclusion.len() } else { 0 };
         conclusion.splice(place..place, gaps);
         print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
     }
-    Ok(exit_status(decide([(verdict, &merged.findings.gaps)]), args.strict))
+    Ok(exit_status(merged.findings.decide(verdict), args.strict))
 }
 
 /// Returns the sorted JSON files of a folder, or the path itself if it is no folder.
@@ -150,11 +149,11 @@ impl Merged {
 
         if let Some((search, flags)) = Search::parse(&search, line) {
             // The summaries of earlier versions lack these gaps.
-            findings.gaps.extend(search.named_faults(&flags));
+            findings.tally.gaps.extend(search.named_faults(&flags));
             if !lists_gaps {
-                findings.gaps = search.gaps(&flags, line);
+                findings.tally.gaps = search.gaps(&flags, line);
                 if findings.without_clients > 0 && !flags.has(PLAN) {
-                    findings.gaps.add(GapKind::FewClients);
+                    findings.tally.gaps.add(GapKind::FewClients);
                 }
             }
         }
@@ -211,14 +210,14 @@ impl Merged {
 
     /// Returns the lines before the verdict.
     fn lines(&self) -> Vec<String> {
-        let Findings { seeds, unknown, messages, combined, .. } = &self.findings;
+        let Findings { seeds, unknown, messages, tally, .. } = &self.findings;
         let mut lines = vec![
             format!("explore {}: {} of {} shards", self.search, self.shards.len(), self.parts),
             format!(
                 "{}, {} unknown, {messages} messages; faults: {}",
                 counted(*seeds, "seed"),
                 unknown.count(),
-                lines::fault_list(&combined.faults)
+                lines::fault_list(&tally.faults)
             ),
         ];
         lines.extend(Coverage::of_shards(&self.findings).iter().flat_map(coverage::effects));

@@ -40,7 +40,6 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::text::flag::{FAULT, NEMESIS, SUMMARY};
-use crate::workbench::verdict::decision::decide;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::{interrupt, program};
 
@@ -74,7 +73,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let plan = args.job.plan.as_deref().map(without_links);
     let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
-    findings.gaps = search.gaps(&line.flags, line);
+    findings.tally.gaps = search.gaps(&line.flags, line);
     summary.write(&findings, Stage::Running)?;
 
     // The files are also written after an error.
@@ -115,7 +114,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
         let outcome = junit::with_gaps(
             failure.unwrap_or_else(|| junit_outcome(&conclusion)),
-            &findings.gaps,
+            &findings.tally.gaps,
             &[line.warnings(), lines::unchecked(&findings).collect()].concat(),
         );
         let mut cases = vec![Case { name, took: started.elapsed(), outcome }];
@@ -128,7 +127,7 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
 
     let verdict = conclusion?.verdict;
     args.output.browser.open();
-    written.map(|()| exit_status(decide([(verdict, &findings.gaps)]), args.output.strict))
+    written.map(|()| exit_status(findings.decide(verdict), args.output.strict))
 }
 
 /// The verdict of a search, and its reason.
@@ -143,7 +142,7 @@ fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io
     let folder = args.regressions.as_deref().filter(|_| args.job.plan.is_none());
     let saved = folder
         .map_or(Ok(Vec::new()), |folder| regressions::read(folder, seeds.swarm.workload, output.line))?;
-    findings.gaps.extend(output.line.gaps(&output.line.flags));
+    findings.tally.gaps.extend(output.line.gaps(&output.line.flags));
     if program.driver().has_processes() {
         store.create()?;
     }

@@ -226,7 +226,7 @@ impl Observer for Output<'_> {
         self.print_speed_hints();
         self.progress.set_message(lines::progress(findings, self.started.elapsed()));
         if self.args.json {
-            print(format!("{}\n", json(seed, &findings.gaps)).as_bytes())?;
+            print(format!("{}\n", json(seed, &findings.tally.gaps)).as_bytes())?;
         }
         // A scheduler can kill a long search at any time, and its results must not be lost then.
         let mut summarized = self.summarized.lock().expect("no thread panicked");

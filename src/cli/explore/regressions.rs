@@ -76,7 +76,7 @@ pub(super) fn run(
     if let Some((file, _)) = fitting.first() {
         output.program.check_for_saved(file)?;
     }
-    findings.gaps.extend(gap(output, &skipped, seeds));
+    findings.tally.gaps.extend(gap(output, &skipped, seeds));
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
@@ -92,30 +92,30 @@ pub(super) fn run(
         if let Some(replay) = &replay {
             plan = replay.shown(&plan);
         } else {
-            findings.gaps.extend(gap_of_plan(&file, &plan, output.program, output.line));
+            findings.tally.gaps.extend(gap_of_plan(&file, &plan, output.program, output.line));
         }
         let Some(run) = run_saved(runner, &plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
-        findings.gaps.extend(run.results.gaps.iter().map(|gap| gap.in_plan(&name(&file))));
-        findings.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
+        findings.tally.gaps.extend(run.results.gaps.iter().map(|gap| gap.in_plan(&name(&file))));
+        findings.tally.gaps.extend(Gaps::of_plan(&plan, || output.program.has_race_detector()));
         output.progress.suspend(|| note_failed_task(&plan, &name(&file)));
         if tried.verdict != Verdict::Invalid && replay.as_ref().is_some_and(Replay::has_failed) {
             return Err(io::Error::other(format!("{}: {NOT_REPEATED}", file.display())));
         }
         if tried.verdict == Verdict::Unknown {
             unknown += 1;
-            findings.gaps.extend(replay.as_ref().and_then(Replay::gap).filter(Gap::blocks_pass));
-            findings.gaps.extend(run.results.endless_gap(tried.seed));
+            findings.tally.gaps.extend(replay.as_ref().and_then(Replay::gap).filter(Gap::blocks_pass));
+            findings.tally.gaps.extend(run.results.endless_gap(tried.seed));
             if run.results.reasons.contains(&Reason::Undecided) {
-                findings.gaps.add(Gap::of_undecided(tried.seed));
+                findings.tally.gaps.add(Gap::of_undecided(tried.seed));
             }
-            findings.gaps.add(Gap::new(
+            findings.tally.gaps.add(Gap::new(
                 GapKind::UnknownPlan,
                 format!("the verdict of the saved plan {} is unknown", name(&file)),
             ));
         } else if let (Some(replay), Verdict::Valid) = (&replay, tried.verdict) {
-            findings.gaps.extend(replay.gap());
+            findings.tally.gaps.extend(replay.gap());
             output.progress.suspend(|| print_line(args, &format!("{}: {replay}", name(&file))))?;
         }
         let Some(failure) = &tried.failure else { continue };

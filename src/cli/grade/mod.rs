@@ -120,7 +120,7 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     if let Some(mistake) = grader.mistake.into_inner() {
         return Err(mistake.into());
     }
-    Ok(exit_status(table.decision(), args.output.strict))
+    Ok(exit_status(table.tally().decide(), args.output.strict))
 }
 
 /// Refuses a grade whose submissions this system cannot confine. Notes what its kernel leaves open.
@@ -291,7 +291,7 @@ fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> i
             "table with reasons and reports{}: {}",
             remark
                 .as_deref()
-                .or(table.gaps().qualify_pass(args.output.strict).then_some(", with gaps"))
+                .or(table.tally().gaps.qualify_pass(args.output.strict).then_some(", with gaps"))
                 .unwrap_or_default(),
             args.page().display()
         )))

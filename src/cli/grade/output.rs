@@ -107,7 +107,7 @@ pub(super) fn submission_line(table: &Table<'_>, row: &Row<'_>, width: usize) ->
 /// Returns a line for each gap of a grade. It names the tasks, unless all have the gap.
 pub(super) fn gap_lines(table: &Table<'_>) -> Text {
     let mut text = Text::default();
-    for gap in table.gaps() {
+    for gap in table.tally().gaps {
         let has_gap = |column: &usize| table.rows.iter().any(|row| row.tasks[*column].gaps.contains(&gap));
         let names: Vec<_> =
             (0..table.tasks.len()).filter(has_gap).map(|column| &*table.tasks[column].name).collect();

@@ -28,9 +28,9 @@ use crate::workbench::text::flag::{
     NODE_ARGS, PATIENCE, POSITIONAL, RULES, Role, SEED, SEEDS, SIM, SOCKETS, STORE, SUBMISSION, SUBMISSIONS,
     TASK, TASK_TESTS, TEST_TIMEOUT,
 };
-use crate::workbench::verdict::combined::Combined;
 use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::tally::Tally;
 use crate::workbench::workload::mistake::Mistake;
 
 /// Time after which a conversation is stopped, unless `--test-timeout` is longer. A submission can stop its process.
@@ -166,7 +166,7 @@ impl Attempt<'_> {
         }
 
         let Some(test) = test else { return Ok(CaseOutcome::Passed) };
-        let (mut combined, mut is_first) = (Combined::default(), true);
+        let mut tally = Tally { gaps: mem::take(&mut graded.gaps), ..Tally::default() };
         for (number, (seeds, flags)) in (1..).zip(test.batches(args)) {
             // If stderr is a terminal, it shows the running step of each task.
             let step = match seeds {
@@ -174,7 +174,8 @@ impl Attempt<'_> {
                 _ => format!("{name}: {} tests", seeds.len()),
             };
             for outcome in progress.step(&step, || self.run_batch(test, seeds, flags, graded))? {
-                let outcome = self.record(test, outcome, mem::take(&mut is_first), graded)?;
+                tally.add_seed(outcome.checked_verdict(), &outcome.gaps, outcome.seed.unwrap_or_default());
+                let outcome = self.record(test, outcome, graded)?;
                 if !outcome.is_passed() {
                     // Tests side by side end in any order, and the failure has ended the others.
                     if seeds.len() > 1 {
@@ -182,10 +183,10 @@ impl Attempt<'_> {
                     }
                     return Ok(outcome);
                 }
-                combined.add(graded.test.as_mut().and_then(|test| test.shown.take()).unwrap_or_default());
+                tally.merge(graded.test.as_mut().and_then(|test| test.shown.take()).unwrap_or_default());
             }
         }
-        combined.update(&mut graded.gaps);
+        graded.gaps = tally.gaps;
         let unknown = |gap: &Gap| CaseOutcome::Error(format!("{}: {}", Status::Unknown.name(), gap.line()));
         Ok(graded.gaps.first_blocking().map_or(CaseOutcome::Passed, unknown))
     }
@@ -303,20 +304,12 @@ impl Attempt<'_> {
     }
 
     /// Makes an outcome that of the task's last test.
-    fn record(
-        &self,
-        test: &Test,
-        outcome: Outcome,
-        is_first: bool,
-        graded: &mut Graded<'_>,
-    ) -> io::Result<CaseOutcome> {
+    fn record(&self, test: &Test, outcome: Outcome, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
         remove_report(graded);
-        let seed = outcome.seed.unwrap_or_default();
         if test.has_seeds_of_plan {
             graded.seeds = Vec::from_iter(outcome.seed);
         }
         let outcome = graded.test.insert(outcome);
-        graded.gaps.add_test(&outcome.gaps, seed, is_first);
         // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
         let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;

@@ -85,7 +85,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
     Ok(if status? == NO_VERDICT {
         NO_VERDICT.into()
     } else {
-        exit_status(runner.decision(), args.output.strict)
+        exit_status(runner.tally.decide(), args.output.strict)
     })
 }
 
@@ -193,7 +193,7 @@ const fn whose(job: &Job<'_>) -> &'static str {
 /// Runs a job that can have the rules of a task, but is not all of it.
 fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
-    let is_verified = status == 0 && runner.weak_plans() == 0;
+    let is_verified = status == 0 && runner.weak_plans == 0;
     if is_verified && let Some(exercise) = &job.task {
         let left_out = left_out(job, exercise).unwrap_or_default();
         runner.announce(&format!("this test meets the rules of task {}{left_out}", exercise.label()))?;
@@ -226,8 +226,8 @@ fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result
 
     let whose = jobs.first().map_or("", |(_, job)| whose(job));
     let mut total = format!("{} of {} passed{whose}", jobs.len() - failed.len(), counted(jobs.len(), "plan"));
-    if failed.is_empty() && runner.weak_plans() > 0 {
-        total = format!("{total}; {NOT_VERIFIED}: {}", counted(runner.weak_plans(), "test"));
+    if failed.is_empty() && runner.weak_plans > 0 {
+        total = format!("{total}; {NOT_VERIFIED}: {}", counted(runner.weak_plans, "test"));
     }
     runner.announce(&total)?;
     failed.iter().try_for_each(|line| runner.announce(line))?;

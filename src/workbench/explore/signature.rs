@@ -1,59 +1,64 @@
 //! The text by which a search lists a kind of failure, and recognizes it in another test. Shards and saved failures store it.
+//!
+//! It does not depend on the journal, because a search of simulated nodes keeps none.
 
-use std::fmt;
-
+use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{FailureKind, ProtocolErrorKind, ResponsePart};
-use crate::workbench::verdict::main_failure::MainFailure;
+use crate::workbench::verdict::{Reason, Results};
 
+pub(super) const NEVER_SERVED: &str = "no request was served";
+
+/// Returns the main reason of an invalid test, without the nodes, clients, times and values that shrinking changes.
+///
 /// Different failures have different texts, because callers of `explore::signature` compare the texts.
-impl fmt::Display for MainFailure<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Failure(kind) => write_failure(kind, f),
-            Self::Unresponsive => f.write_str("unresponsive node"),
-            Self::NeverServed => f.write_str("no request was served"),
-            Self::Stuck => f.write_str("no recovery"),
-            Self::Unsupported(operation) => write!(f, "{operation} is not supported"),
-            Self::Isolated => f.write_str("no messages between nodes"),
-            Self::Anomaly(name) => write!(f, "anomaly: {name}"),
-            Self::MissingValues => f.write_str("missing values"),
-            Self::WrongResults => f.write_str("wrong results"),
-            Self::NoSuccess(operation) => write!(f, "no {operation} succeeded"),
-            Self::Unavailable => f.write_str("too few operations succeeded"),
-            Self::Unmet(requirement) => write!(f, "unmet requirement: {}", requirement.name()),
-        }
+pub(super) fn of_test(results: &Results) -> Option<String> {
+    Some(match results.main_reason().filter(|_| results.verdict == Verdict::Invalid)? {
+        Reason::Ended(_) => of_failure(&results.failure.as_ref()?.kind),
+        Reason::ProtocolError => of_failure(&results.breaches.first()?.kind),
+        Reason::Unresponsive => "unresponsive node".to_owned(),
+        Reason::NoRecovery if results.has_served => "no recovery".to_owned(),
+        Reason::NoRecovery => NEVER_SERVED.to_owned(),
+        Reason::Unsupported(kind) => format!("{kind} is not supported"),
+        Reason::Anomaly if results.is_explained_by_isolation() => "no messages between nodes".to_owned(),
+        Reason::Anomaly => match results.finding.first_anomaly() {
+            Some(name) => format!("anomaly: {name}"),
+            None if results.finding.is_mere_lack() => "missing values".to_owned(),
+            None => "wrong results".to_owned(),
+        },
+        Reason::NoSuccess(kind) => format!("no {kind} succeeded"),
+        Reason::Unavailable => "too few operations succeeded".to_owned(),
+        Reason::Unmet(requirement, _) => format!("unmet requirement: {}", requirement.name()),
+        // No other reason makes a test invalid.
+        _ => return None,
+    })
+}
+
+pub(super) fn of_failure(kind: &FailureKind) -> String {
+    match kind {
+        FailureKind::Protocol(kind) => format!("protocol error: {}", of_protocol_error(kind)),
+        FailureKind::Assertion(text) => format!("assertion failed: {text}"),
+        FailureKind::Disagreement(key) => format!("disagreement on {key}"),
+        FailureKind::Panic(location) => format!("panic at {location}"),
+        FailureKind::DataRace => "data race".to_owned(),
+        FailureKind::Crash => "crash".to_owned(),
+        FailureKind::Timeout(request) => format!("no response to `{request}`"),
+        FailureKind::UnreadInbox => "stdin is not read".to_owned(),
+        FailureKind::Limit(_) => "limit of the test".to_owned(),
+        FailureKind::OutsidePeer => "outside peer".to_owned(),
     }
 }
 
-fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn of_protocol_error(kind: &ProtocolErrorKind) -> String {
     match kind {
-        FailureKind::Protocol(kind) => {
-            f.write_str("protocol error: ")?;
-            write_protocol_error(kind, f)
-        }
-        FailureKind::Assertion(text) => write!(f, "assertion failed: {text}"),
-        FailureKind::Disagreement(key) => write!(f, "disagreement on {key}"),
-        FailureKind::Panic(location) => write!(f, "panic at {location}"),
-        FailureKind::DataRace => f.write_str("data race"),
-        FailureKind::Crash => f.write_str("crash"),
-        FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
-        FailureKind::UnreadInbox => f.write_str("stdin is not read"),
-        FailureKind::Limit(_) => f.write_str("limit of the test"),
-        FailureKind::OutsidePeer => f.write_str("outside peer"),
-    }
-}
-
-fn write_protocol_error(kind: &ProtocolErrorKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    match kind {
-        ProtocolErrorKind::LineTooLong => f.write_str("line too long"),
-        ProtocolErrorKind::BlankLine => f.write_str("blank line"),
-        ProtocolErrorKind::NotJson { expected, .. } => write!(f, "not JSON, expected {expected}"),
-        ProtocolErrorKind::InvalidEnvelope { field } => write!(f, "invalid {field} in a message"),
-        ProtocolErrorKind::UnknownKey => f.write_str("unknown key in a message"),
-        ProtocolErrorKind::UnknownSrc => f.write_str("unknown src"),
-        ProtocolErrorKind::UnknownDest => f.write_str("unknown dest"),
-        ProtocolErrorKind::MissingInReplyTo => f.write_str("no in_reply_to in a response"),
-        ProtocolErrorKind::InvalidHeader { field } => write!(f, "invalid {field} in a response"),
+        ProtocolErrorKind::LineTooLong => "line too long".to_owned(),
+        ProtocolErrorKind::BlankLine => "blank line".to_owned(),
+        ProtocolErrorKind::NotJson { expected, .. } => format!("not JSON, expected {expected}"),
+        ProtocolErrorKind::InvalidEnvelope { field } => format!("invalid {field} in a message"),
+        ProtocolErrorKind::UnknownKey => "unknown key in a message".to_owned(),
+        ProtocolErrorKind::UnknownSrc => "unknown src".to_owned(),
+        ProtocolErrorKind::UnknownDest => "unknown dest".to_owned(),
+        ProtocolErrorKind::MissingInReplyTo => "no in_reply_to in a response".to_owned(),
+        ProtocolErrorKind::InvalidHeader { field } => format!("invalid {field} in a response"),
         ProtocolErrorKind::WrongResponse { request, part } => {
             let problem = match part {
                 ResponsePart::Header => "invalid type, msg_id or in_reply_to",
@@ -63,7 +68,7 @@ fn write_protocol_error(kind: &ProtocolErrorKind, f: &mut fmt::Formatter<'_>) ->
                 ResponsePart::Field => "missing or invalid field",
                 ResponsePart::Value => "wrong value",
             };
-            write!(f, "{problem} in the response to `{request}`")
+            format!("{problem} in the response to `{request}`")
         }
     }
 }
@@ -80,7 +85,7 @@ mod tests {
     fn signature_after(event: impl FnOnce(&mut World)) -> String {
         let mut world = World::new(&Echo, Settings::default()).unwrap();
         event(&mut world);
-        Results::of(&world).main_failure().unwrap().to_string()
+        super::of_test(&Results::of(&world)).unwrap()
     }
 
     #[test]

@@ -8,9 +8,10 @@ use super::{Mismatch, Task};
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::report::outcome::{Outcome, Status};
-use crate::workbench::verdict::decision::{Decision, decide};
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::{Kind, Line, Lines};
+use crate::workbench::verdict::tally::Tally;
 
 /// A row for each program, and a column for each task.
 pub(crate) struct Table<'a> {
@@ -46,19 +47,17 @@ pub(crate) struct Graded<'a> {
 }
 
 impl Table<'_> {
-    /// The gaps of all passed tasks.
-    pub(crate) fn gaps(&self) -> Gaps {
-        let mut gaps = Gaps::default();
-        gaps.extend(self.rows.iter().flat_map(|row| &row.tasks).flat_map(|graded| graded.gaps.clone()));
-        gaps
-    }
-
-    pub(crate) fn decision(&self) -> Decision {
-        decide(self.rows.iter().flat_map(|row| &row.tasks).map(|graded| (graded.verdict(), &graded.gaps)))
+    /// Adds up all tasks. Only the passed ones have gaps.
+    pub(crate) fn tally(&self) -> Tally {
+        let mut tally = Tally::default();
+        for graded in self.rows.iter().flat_map(|row| &row.tasks) {
+            tally.add(graded.verdict(), graded.gaps.clone());
+        }
+        tally
     }
 
     pub(crate) fn is_passed(&self) -> bool {
-        self.decision().is_pass()
+        self.tally().decide().is_pass()
     }
 
     pub(crate) fn points_max(&self) -> Points {
@@ -106,7 +105,7 @@ impl Graded<'_> {
     }
 
     pub(crate) fn is_passed(&self) -> bool {
-        decide([(self.verdict(), &self.gaps)]).is_pass()
+        Decision::of(self.verdict(), self.gaps.iter()).is_pass()
     }
 
     pub(crate) fn points(&self) -> Points {

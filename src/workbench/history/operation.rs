@@ -186,6 +186,10 @@ impl Invocation {
     pub const fn answer(&self) -> Option<&Data> {
         self.outcome.value()
     }
+
+    pub(crate) const fn has_timed_out(&self) -> bool {
+        matches!(self.outcome, Outcome::Silence { .. })
+    }
 }
 
 /// Finds the indexes of the responses that a checker has listed. Each index is returned once.

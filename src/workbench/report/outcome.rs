@@ -18,11 +18,11 @@ use crate::workbench::events::files::{self, Fault, VERSION};
 use crate::workbench::events::moment::Moment;
 use crate::workbench::history::count_successes;
 use crate::workbench::text::format::{millis, with_path};
-use crate::workbench::verdict::combined::Combined;
-use crate::workbench::verdict::decision::{Decision, decide};
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::verdict::gap::{Gap, Gaps};
 use crate::workbench::verdict::line::Lines;
+use crate::workbench::verdict::tally::Tally;
 use crate::workbench::workload::mistake::Mistake;
 use crate::workbench::world::Failure;
 
@@ -121,7 +121,7 @@ pub(crate) struct Outcome {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) first_run: Option<FirstRun>,
     /// The reasons why a valid test shows little, or does not pass.
-    #[serde(flatten, skip_serializing_if = "Gaps::is_empty")]
+    #[serde(flatten, skip_serializing_if = "<[Gap]>::is_empty")]
     pub(crate) gaps: Gaps,
     /// The tests of the task, if this failure is one of several, and its suite is not that of `test --task`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -134,7 +134,7 @@ pub(crate) struct Outcome {
     pub(crate) gap_of_last: Option<String>,
     /// For a grade, which adds up the tests of a task.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) shown: Option<Combined>,
+    pub(crate) shown: Option<Tally>,
 
     pub(crate) seed: Option<u64>,
     pub(crate) nodes: usize,
@@ -360,7 +360,7 @@ impl Outcome {
     }
 
     pub(crate) fn decision(&self) -> Decision {
-        decide([(self.checked_verdict(), &self.gaps)])
+        Decision::of(self.checked_verdict(), self.gaps.iter())
     }
 
     pub(crate) fn is_passed(&self) -> bool {

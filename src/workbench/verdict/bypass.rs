@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
-
+use super::calls::body::without_ids;
 use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::spread::between_servers;
@@ -105,8 +104,7 @@ fn has_only_heartbeats(world: &World, from: Instant) -> bool {
     // For each link and type, its only content. `None` if it had several.
     let mut contents = BTreeMap::new();
     between_servers(world).all(|entry| {
-        let Ok(mut body) = serde_json::from_str::<Map<String, Value>>(&entry.body) else { return false };
-        body.retain(|field, _| field != "msg_id" && field != "in_reply_to");
+        let Some(body) = without_ids(&entry.body) else { return false };
         let is_early = entry.sent < from;
         let key = (entry.src, entry.dest, entry.parse_header().kind);
         let content = contents.entry(key).or_insert_with(|| is_early.then(|| body.clone()));

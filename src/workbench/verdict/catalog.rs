@@ -21,7 +21,6 @@ pub(crate) fn rows() -> impl Iterator<Item = Row> {
 }
 
 /// Returns the names of all findings.
-#[cfg(all(unix, feature = "cli"))]
 pub(crate) fn names() -> Vec<String> {
     let plain = rows().flat_map(Row::names).filter(|name| !SUFFIXES.contains(name)).map(str::to_owned);
     plain

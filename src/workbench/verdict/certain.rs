@@ -1,11 +1,10 @@
 //! Decides from the first operations of a test that the whole test would fail.
 
-use super::silence::has_timed_out;
+use super::unsupported;
 use crate::time::Duration;
-use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Availability;
-use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::history::Invocation;
 use crate::workbench::world::World;
 
 /// A test with fewer operations so far is short anyway.
@@ -22,7 +21,7 @@ const PROBED_MAX: Duration = Duration::from_secs(20);
 
 /// Whether neither more operations nor a recovery can make a test valid, however few operations it has.
 pub(crate) fn has_failed_for_good(world: &World) -> bool {
-    !world.breaches().is_empty() || lacks_handler(world, &ended_operations(world)) || has_anomaly(world)
+    !world.breaches().is_empty() || lacks_handler(&ended_operations(world)) || has_anomaly(world)
 }
 
 fn ended_operations(world: &World) -> Vec<&Invocation> {
@@ -44,7 +43,7 @@ pub(crate) fn has_failed(world: &World) -> bool {
     world.history().len() >= OPERATIONS_MIN
         && (!world.breaches().is_empty()
             || is_unavailable
-            || lacks_handler(world, &ended)
+            || lacks_handler(&ended)
             || (is_short && has_anomaly(world)))
 }
 
@@ -55,15 +54,12 @@ fn never_responds(world: &World, ended: &[&Invocation]) -> bool {
         .iter()
         .filter(|invocation| rpcs.iter().any(|rpc| rpc.request == invocation.operation.f))
         .peekable();
-    requests.peek().is_some() && requests.all(|invocation| has_timed_out(invocation))
+    requests.peek().is_some() && requests.all(|invocation| invocation.has_timed_out())
 }
 
-fn lacks_handler(world: &World, ended: &[&Invocation]) -> bool {
-    world.workload().operations().into_iter().any(|kind| {
-        let mut of_kind = ended.iter().filter(|invocation| invocation.operation.f == kind);
-        of_kind.clone().count() >= REFUSALS_MIN
-            && of_kind.all(|invocation| invocation.error == Some(ErrorKind::Code(ErrorCode::NOT_SUPPORTED)))
-    })
+fn lacks_handler(ended: &[&Invocation]) -> bool {
+    let count = |kind: &str| ended.iter().filter(|invocation| invocation.operation.f == kind).count();
+    unsupported(&ended.iter().copied()).into_iter().any(|kind| count(kind) >= REFUSALS_MIN)
 }
 
 /// Whether the checker finds an anomaly that final reads cannot disprove.

@@ -1,12 +1,13 @@
 //! Counts the operations of each kind, with the excuses of those that failed.
 
-use super::excuses::{Faults, OperationExcuses};
+use super::excuses::excuses_of_operations;
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::{self, Excuse};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, never_sent};
 use crate::workbench::workload::{FINAL_ATTEMPTS, Workload, properties, reads_after_probes};
+use crate::workbench::world::World;
 
 /// Returns the operations that the counts of a test include: those of the workload, with its final reads.
 ///
@@ -33,7 +34,7 @@ pub(super) fn count_operations(
     history: &[Invocation],
     workload: &dyn Workload,
     settings: &Settings,
-    faults: Faults<'_>,
+    test: Option<&World>,
 ) -> stats::Stats {
     let invocations = counted_operations(history, workload, settings);
     let mut operations: Vec<_> = invocations
@@ -64,10 +65,10 @@ pub(super) fn count_operations(
 
     // If no operation of a kind succeeded, a fault may be the reason.
     let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
-    let excuses = OperationExcuses::new(faults, workload, settings, began);
+    let excuse_of = excuses_of_operations(test, workload, settings, began);
     for (operation, invocation) in operations.iter_mut().zip(invocations) {
         if stats.without_success.contains_key(operation.kind) {
-            operation.excuse = excuses.of(invocation);
+            operation.excuse = excuse_of(invocation);
         }
     }
 

@@ -1,32 +1,30 @@
-//! The one way to a pass. Exit statuses, last lines, points, `JUnit` and JSON all follow from [`decide`].
+//! The one way to a pass. Exit statuses, last lines, points, `JUnit` and JSON all follow from a [`Decision`].
 
-use super::gap::{Gap, Gaps};
+use super::gap::Gap;
 use crate::workbench::checker::Verdict;
 
 /// The outcome of one run or of several, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Decision {
     Passed,
-    /// A pass with gaps that only warn. `--strict` fails it.
+    /// A pass with gaps that only warn, because the test has shown less than it could. `--strict` fails it.
     Warned,
     /// A run has no verdict, or a gap with evidence of a fault.
     Unknown,
     Failed,
 }
 
-/// Returns the outcome of runs, each with its verdict and its gaps. No run can make up for another, and none at all is unknown.
-pub(crate) fn decide<'a>(runs: impl IntoIterator<Item = (Verdict, &'a Gaps)>) -> Decision {
-    let of_run = |(verdict, gaps): (Verdict, &Gaps)| match verdict {
-        Verdict::Invalid => Decision::Failed,
-        Verdict::Unknown => Decision::Unknown,
-        Verdict::Valid if gaps.iter().any(Gap::blocks_pass) => Decision::Unknown,
-        Verdict::Valid if gaps.is_empty() => Decision::Passed,
-        Verdict::Valid => Decision::Warned,
-    };
-    runs.into_iter().map(of_run).max().unwrap_or(Decision::Unknown)
-}
-
 impl Decision {
+    /// Returns the worst effect of a verdict and its gaps.
+    pub(crate) fn of<'a>(verdict: Verdict, gaps: impl IntoIterator<Item = &'a Gap>) -> Self {
+        let checked = match verdict {
+            Verdict::Valid => Self::Passed,
+            Verdict::Unknown => Self::Unknown,
+            Verdict::Invalid => Self::Failed,
+        };
+        gaps.into_iter().map(|gap| gap.kind.row().effect).fold(checked, Self::max)
+    }
+
     pub(crate) fn is_pass(self) -> bool {
         self <= Self::Warned
     }
@@ -44,7 +42,9 @@ impl Decision {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workbench::verdict::gap::Gaps;
     use crate::workbench::verdict::gap_kind::GapKind;
+    use crate::workbench::verdict::tally::Tally;
 
     const BLOCKING: [GapKind; 9] = [
         GapKind::Unhandled,
@@ -61,7 +61,11 @@ mod tests {
         [GapKind::OwnNode, GapKind::Unobserved, GapKind::LateResponse, GapKind::Exception, GapKind::Other];
 
     fn decide_on(runs: &[(Verdict, Gaps)]) -> Decision {
-        decide(runs.iter().map(|(verdict, gaps)| (*verdict, gaps)))
+        let mut tally = Tally::default();
+        for (verdict, gaps) in runs {
+            tally.add(*verdict, gaps.clone());
+        }
+        tally.decide()
     }
 
     #[test]

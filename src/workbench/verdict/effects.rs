@@ -37,14 +37,12 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
 
 impl KindEffect {
     /// Whether the faults have done nothing. A kill is an effect, also if the node loses no data.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) const fn is_idle(&self) -> bool {
         if self.fault.kills() { self.count == 0 } else { self.effect == 0 }
     }
 }
 
 /// Returns each kind of fault that a test has requested in vain.
-#[cfg(all(unix, feature = "cli"))]
 pub(crate) fn idle_kinds(world: &World) -> impl Iterator<Item = Fault> {
     by_kind(world).filter(KindEffect::is_idle).map(|kind| kind.fault)
 }

@@ -8,11 +8,10 @@ use super::calls::body::content;
 use super::gap::{Gap, endless_advice};
 use super::gap_kind::GapKind;
 use super::{Reason, Results, hops};
-#[cfg(unix)]
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind};
-use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::history::Invocation;
 use crate::workbench::world::World;
 
 /// The name of the limit at which the cost of messages in virtual time can have kept a request from succeeding.
@@ -23,13 +22,11 @@ pub(crate) const STORM_LIMIT: &str = "messages at one instant";
 pub(crate) const LOOP_LIMIT: &str = "messages without a wait";
 
 /// A node can have a deadline of its own. Few are shorter than this.
-#[cfg(unix)]
 pub(crate) const DEADLINE_MIN: Duration = Duration::from_millis(100);
 
 /// Returns how many messages a queue between two correct nodes can need for the operations of a test.
 ///
 /// Each part of an operation can be an entry, which the receiver acknowledges.
-#[cfg(unix)]
 pub(crate) fn backlog_max(world: &World) -> usize {
     world.history().len().saturating_mul(2 * world.settings().max_txn_length)
 }
@@ -52,9 +49,9 @@ impl Results {
                 format!("{}; {}", flood.reason, endless_advice(self.workload)),
             ));
         } else if is_real_time {
-            self.flood = Some(format!("nodes send without end: {}", flood.reason));
+            self.other_findings.push(format!("nodes send without end: {}", flood.reason));
         } else if self.verdict == Verdict::Invalid || world.is_abandoned() {
-            self.flood = Some(flood.reason.clone());
+            self.other_findings.push(flood.reason.clone());
         } else {
             self.failure = Some(flood.clone());
             self.add_first_reason(Reason::Ended(flood.verdict));
@@ -123,7 +120,7 @@ impl Results {
 }
 
 fn is_open(invocation: &Invocation) -> bool {
-    !invocation.is_complete() || matches!(invocation.outcome, Outcome::Silence { .. })
+    !invocation.is_complete() || invocation.has_timed_out()
 }
 
 /// Whether at least half of the calls of an operation repeat a call that has never succeeded.

@@ -31,7 +31,7 @@ const SAMPLES_MAX: usize = 50;
 const SEARCHED_MAX: usize = 200;
 
 /// A sentence about error messages.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ErrorLine {
     pub(crate) sentence: String,
     /// Whether the sentence is about errors that only a mistake of a node causes.
@@ -82,13 +82,7 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     if !groups.is_empty() && !journal.is_complete() {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
-    let notes = notes.into_iter().map(|sentence| ErrorLine {
-        sentence,
-        is_suspicious: false,
-        is_to_clients: false,
-        is_absorbed: false,
-        messages: Vec::new(),
-    });
+    let notes = notes.into_iter().map(|sentence| ErrorLine { sentence, ..ErrorLine::default() });
     listed.iter().map(line).chain(notes).collect()
 }
 
@@ -106,10 +100,10 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
             key.2 = None;
         }
 
-        groups
-            .entry(key)
-            .and_modify(|group: &mut Group<'_>| group.add(entry, &error))
-            .or_insert_with(|| Group::new(entry, error));
+        let first = || Group { messages: Vec::new(), error: error.clone(), has_other_texts: false };
+        let group = groups.entry(key).or_insert_with(first);
+        group.has_other_texts |= group.error.text != error.text;
+        group.messages.push(entry);
     }
     groups.into_values().collect()
 }
@@ -142,15 +136,6 @@ struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    fn new(first: &'a Entry, error: Error) -> Self {
-        Self { messages: vec![first], error, has_other_texts: false }
-    }
-
-    fn add(&mut self, entry: &'a Entry, error: &Error) {
-        self.has_other_texts |= self.error.text != error.text;
-        self.messages.push(entry);
-    }
-
     fn first(&self) -> &'a Entry {
         self.messages[0]
     }
@@ -167,14 +152,18 @@ impl<'a> Group<'a> {
         }
         let _ = write!(sentence, ", {}", times(messages.len()));
         if !error.text.is_empty() {
-            let similar = if *has_other_texts { " and similar" } else { "" };
-            let _ = write!(sentence, ": \"{}\"{similar}", shortened(&error.text));
+            let _ = write!(sentence, ": {}", quote(&error.text, *has_other_texts));
         }
         format!("{sentence}; first from {} to {} at {}", first.src, first.dest, names.time(first.sent))
     }
 }
 
-fn times(count: usize) -> String {
+/// Quotes the first text of a group of errors.
+pub(super) fn quote(text: &str, has_other_texts: bool) -> String {
+    format!("\"{}\"{}", shortened(text), if has_other_texts { " and similar" } else { "" })
+}
+
+pub(super) fn times(count: usize) -> String {
     if count == 1 { "once".to_owned() } else { counted(count, "time") }
 }
 
@@ -193,6 +182,7 @@ fn request_type(response: &Entry, entries: &[Entry]) -> Option<String> {
     None
 }
 
+#[derive(Clone)]
 struct Error {
     code: Option<ErrorCode>,
     text: String,

@@ -4,6 +4,7 @@ use super::errors::ErrorLine;
 use super::line::{Kind, Line, Lines};
 use super::main_finding::{MainFinding, anomaly_lines};
 use super::note::{Note, Topic};
+use super::requirement::Violation;
 use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::stats::INVALID_IN_MAELSTROM;
@@ -184,7 +185,7 @@ impl Writer<'_> {
 
     fn complete_test(&mut self) {
         let results = self.results;
-        let limits = results.excuse.iter().chain(&results.stall);
+        let limits = results.excuse.iter();
         let is_unknown = results.verdict == Verdict::Unknown && results.failure.is_none();
         if is_unknown {
             // Without wrong results, a limit of the test is the reason for the verdict.
@@ -221,9 +222,8 @@ impl Writer<'_> {
     }
 
     fn last_notes(&mut self) {
-        let Results { flood, hops, failure, logged, hung_note, .. } = self.results;
-        self.lines.add(Kind::Note, hung_note);
-        self.lines.add(Kind::Note, flood);
+        let Results { other_findings, hops, failure, logged, .. } = self.results;
+        self.lines.add(Kind::Note, other_findings);
         if failure.is_none() {
             self.lines.add(Kind::Note, hops.iter().map(|hop| format!("endless messages: {hop}")));
         }
@@ -268,22 +268,14 @@ impl Writer<'_> {
                     });
                     self.lines.add(Kind::Detail, sentences);
                 }
-                Reason::Unmet(_, sentence)
+                Reason::Unmet(_, Violation { sentence, .. })
                 | Reason::UnreadKeys(sentence)
                 | Reason::EarlierFile(sentence)
                 | Reason::Gap(sentence) => {
                     self.lines.add(kind(Kind::Finding), [sentence]);
                 }
                 Reason::CutPlan => self.lines.add(kind(Kind::Finding), [CUT_PLAN]),
-                Reason::Anomaly
-                | Reason::Undecided
-                | Reason::NothingChecked
-                | Reason::NoSuccess(_)
-                | Reason::NotObserved(_)
-                | Reason::Unavailable
-                | Reason::RealTime
-                | Reason::BusyMachine
-                | Reason::PowerLossNotApplied => {}
+                _ => {}
             }
         }
     }

@@ -8,7 +8,7 @@ use super::gap_kind::GapKind;
 use super::note::Note;
 use super::observed::handled_effect;
 use super::reason::Purpose;
-use super::{Reason, Results, silence};
+use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;
 use crate::workbench::world::{EndedRequest, RequestEnd, World, is_served};
@@ -95,22 +95,25 @@ impl Results {
         // A few timeouts do not explain many errors.
         let first_if_usual = |is_wanted: &dyn Fn(&Invocation) -> bool| {
             let failed = history.iter().filter(|one| is_wanted(one) && !one.is_local && !is_served(one));
-            let timeouts = failed.clone().filter(|one| silence::has_timed_out(one)).count();
+            let timeouts = failed.clone().filter(|one| one.has_timed_out()).count();
             first(&|request| is_wanted(&history[request.operation]))
                 .filter(|_| 2 * timeouts >= failed.count())
         };
 
-        (self.first_hung, self.hung_note) = match self.main_reason() {
-            None => (first_stopped(), first_stopped().map(|_| LOCK.to_owned())),
-            Some(Reason::Anomaly) => {
-                (first_stopped(), gap_of_stopped(world, &stopped).map(|gap| format!("also, {gap}")))
-            }
-            Some(Reason::NoSuccess(kind) | Reason::NotObserved(kind)) => {
-                (first_if_usual(&|one| one.operation.f == kind), None)
-            }
-            Some(Reason::NothingChecked | Reason::Unavailable) => (first_if_usual(&|_| true), None),
-            Some(Reason::Unresponsive | Reason::NoRecovery | Reason::Unread(_)) => (first(&|_| true), None),
-            Some(_) => (None, None),
+        let note = match self.main_reason() {
+            None => first_stopped().map(|_| LOCK.to_owned()),
+            Some(Reason::Anomaly) => gap_of_stopped(world, &stopped).map(|gap| format!("also, {gap}")),
+            Some(_) => None,
         };
+        self.first_hung = match self.main_reason() {
+            None | Some(Reason::Anomaly) => first_stopped(),
+            Some(Reason::NoSuccess(kind) | Reason::NotObserved(kind)) => {
+                first_if_usual(&|one| one.operation.f == kind)
+            }
+            Some(Reason::NothingChecked | Reason::Unavailable) => first_if_usual(&|_| true),
+            Some(Reason::Unresponsive | Reason::NoRecovery | Reason::Unread(_)) => first(&|_| true),
+            Some(_) => None,
+        };
+        self.other_findings.extend(note);
     }
 }

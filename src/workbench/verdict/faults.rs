@@ -7,7 +7,7 @@ use crate::time::Instant;
 use crate::workbench::environment::nemesis::{DiskEffect, Window};
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::{Seconds, counted};
-use crate::workbench::world::{World, is_served};
+use crate::workbench::world::World;
 
 /// Maximum losses of files in a report. The latest are listed.
 const LOSSES_MAX: usize = 5;
@@ -33,10 +33,6 @@ pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
         )
     };
     world.refusals().iter().map(describe).collect()
-}
-
-pub(super) fn has_served(world: &World) -> bool {
-    world.history().iter().any(is_served)
 }
 
 /// Describes the writes at the end of a search, if no node has accepted one.

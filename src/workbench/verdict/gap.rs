@@ -1,10 +1,10 @@
 //! The reasons why a valid test shows little, or does not pass. They are found before a report is written, and each output prints them.
 
 use std::fmt;
+use std::ops::Deref;
 
-use super::gap_kind::{Effect, GapKind, Place, Subject};
-use crate::time::Duration;
-use crate::workbench::environment::fault::{Fault, Time};
+use super::gap_kind::{GapKind, Place, Subject};
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::text::format::Seconds;
@@ -98,15 +98,6 @@ impl Gap {
         )
     }
 
-    /// Returns the gap of a seed whose final reads lacked values after this recovery, but not after a long one.
-    pub(crate) fn of_slow_recovery(seed: u64, recovery: Duration) -> Self {
-        let text = format!(
-            "in seed {seed}, values were missing {} after the faults, which `test` fails",
-            Time(recovery)
-        );
-        Self::new(GapKind::SlowRecovery, text)
-    }
-
     /// Returns the gap of a seed that ended because nodes sent without end.
     pub(crate) fn of_endless(seed: u64, workload: &str) -> Self {
         Self::new(
@@ -144,7 +135,7 @@ impl Gap {
 
     /// Whether the gap has evidence of a fault, so that a test with it does not pass.
     pub(crate) fn blocks_pass(&self) -> bool {
-        self.kind.row().effect == Effect::BlocksPass
+        !self.kind.row().effect.is_pass()
     }
 
     /// Whether no other test can disprove the gap.
@@ -294,20 +285,20 @@ impl Gaps {
         self.0.retain(is_kept);
     }
 
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Gap> {
-        self.0.iter()
-    }
-
     pub(crate) fn sentences(&self) -> Vec<String> {
         self.iter().map(Gap::to_string).collect()
     }
 
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         self.iter().map(Gap::line)
+    }
+}
+
+impl Deref for Gaps {
+    type Target = [Gap];
+
+    fn deref(&self) -> &[Gap] {
+        &self.0
     }
 }
 

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::decision::Decision;
+
 /// A [`Gap`](super::gap::Gap) without its details. Files store these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -69,15 +71,6 @@ pub(crate) enum GapKind {
     Other,
 }
 
-/// What a gap does to a pass.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
-    /// There is evidence of a fault, so the outcome is unknown.
-    BlocksPass,
-    /// The test has only shown less than it could. `--strict` fails it.
-    Warns,
-}
-
 /// Where a command prints a gap.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
@@ -109,7 +102,8 @@ pub(super) enum Subject {
 pub(super) struct Row {
     /// The first words of the sentence, or all of them.
     pub(super) label: &'static str,
-    pub(super) effect: Effect,
+    /// The best outcome with such a gap.
+    pub(super) effect: Decision,
     pub(super) place: Place,
     pub(super) subject: Subject,
 }
@@ -117,44 +111,44 @@ pub(super) struct Row {
 impl GapKind {
     #[rustfmt::skip]
     pub(super) const fn row(self) -> Row {
-        use Effect::{BlocksPass, Warns};
+        use Decision::{Unknown, Warned};
         use Place::{AfterTests, Conclusion, Heading, LastLine, Submission, Test};
         use Subject::{Event, Lack, Seed};
         let (effect, place, subject, label) = match self {
-            Self::Unhandled => (BlocksPass, LastLine, Lack, "never handled: "),
-            Self::Stopped => (BlocksPass, LastLine, Event, "stopped handling: "),
-            Self::WrongRefusal => (BlocksPass, LastLine, Event, "wrong refusal: "),
-            Self::Endless => (BlocksPass, LastLine, Seed, "endless messages: "),
-            Self::FailedRequest => (BlocksPass, LastLine, Event, "failed request: "),
-            Self::Undecided => (BlocksPass, LastLine, Seed, "undecided: "),
-            Self::BypassedFault => (BlocksPass, LastLine, Event, "bypassed fault: "),
-            Self::FailedRun => (BlocksPass, LastLine, Seed, "failed run: "),
-            Self::DifferentPrograms => (BlocksPass, LastLine, Lack, "different programs: "),
+            Self::Unhandled => (Unknown, LastLine, Lack, "never handled: "),
+            Self::Stopped => (Unknown, LastLine, Event, "stopped handling: "),
+            Self::WrongRefusal => (Unknown, LastLine, Event, "wrong refusal: "),
+            Self::Endless => (Unknown, LastLine, Seed, "endless messages: "),
+            Self::FailedRequest => (Unknown, LastLine, Event, "failed request: "),
+            Self::Undecided => (Unknown, LastLine, Seed, "undecided: "),
+            Self::BypassedFault => (Unknown, LastLine, Event, "bypassed fault: "),
+            Self::FailedRun => (Unknown, LastLine, Seed, "failed run: "),
+            Self::DifferentPrograms => (Unknown, LastLine, Lack, "different programs: "),
 
-            Self::LateResponse => (Warns, Test, Event, "late response: "),
-            Self::Exception => (Warns, Test, Event, "exception: "),
-            Self::UnclearFailure => (Warns, LastLine, Event, "unclear failure: "),
-            Self::SlowRecovery => (Warns, LastLine, Seed, "slow to recover: "),
-            Self::Unobserved => (Warns, Test, Lack, "never observed: "),
-            Self::MissedFault => (Warns, LastLine, Lack, "never injected: "),
-            Self::IdleFault | Self::FewSeeds => (Warns, LastLine, Lack, ""),
-            Self::EmptyPlan => (Warns, LastLine, Lack, "the nodes run, but the plan has no operation"),
-            Self::ShortenedPlan => (Warns, LastLine, Lack, "the plan has only the start of a test that failed at once"),
-            Self::UnstartedOperation => (Warns, LastLine, Lack, "an operation of the plan did not start"),
-            Self::NoSuccess => (Warns, LastLine, Lack, "no operation of the plan succeeded"),
-            Self::UnknownSeeds => (Warns, LastLine, Lack, "most seeds of a saved plan are unknown"),
-            Self::RandomAddresses => (Warns, LastLine, Lack, "a run had random memory addresses, so it can pass without a fix; search again"),
-            Self::NoVirtualTime => (Warns, LastLine, Lack, "the failure was in virtual time, so it can pass here without a fix"),
-            Self::SkippedPlans | Self::UnknownPlan => (Warns, AfterTests, Lack, ""),
-            Self::NoRaceDetector => (Warns, AfterTests, Lack, "a saved data race needs a build with `go build -race`"),
-            Self::MissingSeeds => (Warns, AfterTests, Lack, "--seeds leaves out tests of the task"),
-            Self::UncheckedConversation => (Warns, AfterTests, Lack, "a conversation checks no output"),
-            Self::NoOperation => (Warns, AfterTests, Lack, "the test has no operation"),
-            Self::FewClients => (Warns, AfterTests, Lack, "the test has fewer clients than nodes"),
-            Self::LateFault => (Warns, AfterTests, Lack, "a fault is planned after the time limit"),
-            Self::OwnNode => (Warns, Heading, Lack, "the nodes are messenger's own; use --bin to test yours"),
-            Self::ChangedTask => (Warns, Conclusion, Lack, "the task is changed by "),
-            Self::Other => (Warns, Submission, Lack, ""),
+            Self::LateResponse => (Warned, Test, Event, "late response: "),
+            Self::Exception => (Warned, Test, Event, "exception: "),
+            Self::UnclearFailure => (Warned, LastLine, Event, "unclear failure: "),
+            Self::SlowRecovery => (Warned, LastLine, Seed, "slow to recover: "),
+            Self::Unobserved => (Warned, Test, Lack, "never observed: "),
+            Self::MissedFault => (Warned, LastLine, Lack, "never injected: "),
+            Self::IdleFault | Self::FewSeeds => (Warned, LastLine, Lack, ""),
+            Self::EmptyPlan => (Warned, LastLine, Lack, "the nodes run, but the plan has no operation"),
+            Self::ShortenedPlan => (Warned, LastLine, Lack, "the plan has only the start of a test that failed at once"),
+            Self::UnstartedOperation => (Warned, LastLine, Lack, "an operation of the plan did not start"),
+            Self::NoSuccess => (Warned, LastLine, Lack, "no operation of the plan succeeded"),
+            Self::UnknownSeeds => (Warned, LastLine, Lack, "most seeds of a saved plan are unknown"),
+            Self::RandomAddresses => (Warned, LastLine, Lack, "a run had random memory addresses, so it can pass without a fix; search again"),
+            Self::NoVirtualTime => (Warned, LastLine, Lack, "the failure was in virtual time, so it can pass here without a fix"),
+            Self::SkippedPlans | Self::UnknownPlan => (Warned, AfterTests, Lack, ""),
+            Self::NoRaceDetector => (Warned, AfterTests, Lack, "a saved data race needs a build with `go build -race`"),
+            Self::MissingSeeds => (Warned, AfterTests, Lack, "--seeds leaves out tests of the task"),
+            Self::UncheckedConversation => (Warned, AfterTests, Lack, "a conversation checks no output"),
+            Self::NoOperation => (Warned, AfterTests, Lack, "the test has no operation"),
+            Self::FewClients => (Warned, AfterTests, Lack, "the test has fewer clients than nodes"),
+            Self::LateFault => (Warned, AfterTests, Lack, "a fault is planned after the time limit"),
+            Self::OwnNode => (Warned, Heading, Lack, "the nodes are messenger's own; use --bin to test yours"),
+            Self::ChangedTask => (Warned, Conclusion, Lack, "the task is changed by "),
+            Self::Other => (Warned, Submission, Lack, ""),
         };
         Row { label, effect, place, subject }
     }

@@ -30,7 +30,7 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
 
 /// The messages without a client, the latest first.
 fn between_nodes(entries: &[Entry]) -> impl Iterator<Item = &Entry> {
-    entries.iter().rev().filter(|entry| !entry.src.is_client() && !entry.dest.is_client())
+    entries.iter().rev().filter(|entry| entry.is_between_servers())
 }
 
 /// Returns the latest of the most similar messages that the sender of `hop` had received.

@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use super::logged::Logged;
 use super::reason::Purpose;
+use super::why::find_causes;
 use super::{Reason, Results, unsupported};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind};
@@ -87,7 +88,7 @@ impl Results {
 
         self.logged = Logged::of(world, None, &self.names);
         if self.verdict == Verdict::Invalid {
-            self.why = self.find_causes(world, &self.finding.questions(world.history()));
+            self.why = find_causes(world, self, &self.finding.questions(world.history()));
         }
     }
 

@@ -1,13 +1,14 @@
 //! Finds the reasons for the verdict among the results of a test.
 
+use super::excuses::wait_since;
 use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
-use super::{Results, bypass, effects, faults, requirement, silence};
+use super::why::find_causes;
+use super::{Results, bypass, effects, faults, requirement};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
-use crate::workbench::checker::question::Question;
-use crate::workbench::cluster::FailureKind;
+use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::{UnknownCause, lin_kv, reads_after_probes};
 use crate::workbench::world::World;
@@ -22,10 +23,7 @@ impl Results {
             self.discard_provisional_anomalies(world);
             checked = self.finding.verdict();
         }
-        self.excuse_failure(world);
-        self.excuse_silence(world);
-        self.excuse_stalled_responses(world);
-        let are_values_late = self.excuse_delays(world) || self.excuse_stalled_values(world);
+        let are_values_late = self.excuse_by_machine(world);
 
         let mut reasons = self.reasons_of_nodes();
         if self.failure.is_none() {
@@ -39,10 +37,7 @@ impl Results {
             reasons.extend(self.reasons_of_machine(world));
         }
         if reason::verdict(&reasons, purpose) == Verdict::Valid {
-            if let Some((requirement, violation)) = requirement::unmet(world, &self.names, self.is_isolated) {
-                reasons.push(Reason::Unmet(requirement, violation.sentence));
-                self.unmet_operations = violation.operations;
-            }
+            reasons.extend(requirement::unmet(world, &self.names, self.is_isolated));
             if reads_after_probes(world.workload(), world.settings()) {
                 reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));
             }
@@ -69,12 +64,10 @@ impl Results {
         if self.verdict == Verdict::Invalid {
             let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
             self.losses = faults::losses(world, until);
-            let questions = self.finding.questions(world.history());
-            self.why = self.find_causes(world, &questions);
-            self.shows_failed_write = matches!(questions.first(), Some(Question::Denied { .. }));
+            self.why = find_causes(world, self, &self.finding.questions(world.history()));
         } else {
             if self.failed_request(world).is_some() {
-                self.why = self.find_causes(world, &[]);
+                self.why = find_causes(world, self, &[]);
             }
             let bypassed: Vec<_> = bypass::gaps(world).filter(|_| self.verdict == Verdict::Valid).collect();
             if bypassed.is_empty() {
@@ -89,7 +82,7 @@ impl Results {
     fn put_hung_writes_first(&self, world: &World, reasons: &mut [Reason]) {
         let has_only_timeouts = |kind: &str| {
             let mut operations = world.history().iter().filter(|invocation| invocation.operation.f == kind);
-            !world.workload().is_idempotent(kind) && operations.all(silence::has_timed_out)
+            !world.workload().is_idempotent(kind) && operations.all(Invocation::has_timed_out)
         };
         let anomaly = reasons.iter().position(|reason| *reason == Reason::Anomaly);
         let hung = reasons
@@ -105,8 +98,7 @@ impl Results {
     /// Adds the reason that no node has accepted a write, unless virtual time can be the cause.
     fn judge_last_writes(&mut self, world: &World, reasons: &mut Vec<Reason>) {
         let Some(first) = world.refused_writes().first() else { return };
-        let excuse = silence::excuse(world, first.interval.invoked).or_else(|| silence::thread_excuse(world));
-        if let Some(excuse) = excuse {
+        if let Some(excuse) = wait_since(world, first.interval.invoked) {
             self.excuse.get_or_insert(excuse);
         } else {
             self.stuck.extend(faults::refused_writes(world, self.has_served));
@@ -132,24 +124,8 @@ impl Results {
                 let interval = history[self.silent.first()?.first_timeout(history)?].interval;
                 Some(Deadlines { bug: interval.completed, other: interval.invoked })
             }
-            Reason::NoRecovery
-            | Reason::Unsupported(_)
-            | Reason::Unread(_)
-            | Reason::UnreadKeys(_)
-            | Reason::NothingChecked
-            | Reason::NoSuccess(_)
-            | Reason::NotObserved(_)
-            | Reason::Unavailable
-            | Reason::Undecided
-            | Reason::Unmet(..) => until(Instant::END),
-            Reason::Ended(_)
-            | Reason::ProtocolError
-            | Reason::CutPlan
-            | Reason::RealTime
-            | Reason::BusyMachine
-            | Reason::EarlierFile(_)
-            | Reason::Gap(_)
-            | Reason::PowerLossNotApplied => None,
+            reason if reason.is_of_history() => until(Instant::END),
+            _ => None,
         }
     }
 
@@ -193,12 +169,11 @@ impl Results {
 
     fn reasons_of_machine(&self, world: &World) -> impl Iterator<Item = Reason> + use<> {
         let has_missed_timeouts = !self.stats.is_available && !world.starved_nodes().is_empty();
+        let has_waited = self.excuse.is_some() && world.waits().real_time.is_some();
+        let has_stall = self.excuse.is_some() && !has_waited;
         let reasons = [
-            (self.excuse.is_some(), Reason::RealTime),
-            (
-                !world.slow_nodes().is_empty() || has_missed_timeouts || self.stall.is_some(),
-                Reason::BusyMachine,
-            ),
+            (has_waited, Reason::RealTime),
+            (has_stall || has_missed_timeouts || !world.slow_nodes().is_empty(), Reason::BusyMachine),
             (self.unapplied.is_some(), Reason::PowerLossNotApplied),
         ];
         reasons.into_iter().filter_map(|(applies, reason)| applies.then_some(reason))
@@ -216,55 +191,5 @@ impl Results {
             "no result is wrong, but a plan with {} tests little: search again with `explore`",
             counted(operations.count(), "operation")
         ));
-    }
-
-    /// Adds the waits of a stuck node to its failure. The failure is unknown if virtual time can be its cause.
-    fn excuse_failure(&mut self, world: &World) {
-        let (Some(node), Some(failure)) = (silence::stuck_node(world), &mut self.failure) else { return };
-        if let Some(excuse) = silence::excuse(world, silence::stuck_since(world)) {
-            failure.verdict = Verdict::Unknown;
-            failure.reason = format!("{}, but {excuse}", failure.reason);
-            return;
-        }
-        if let Some(threads) = self.threads.get(&node) {
-            failure.reason = format!("{}; {threads}", failure.reason);
-        }
-        if failure.kind == FailureKind::Timeout("init") {
-            failure.reason.push_str("; --init-timeout allows more time");
-        }
-    }
-
-    /// Blames no node for missing responses if virtual time or a busy machine can be their cause.
-    fn excuse_silence(&mut self, world: &World) {
-        let mut excuse = None;
-        self.silent.retain(|silent| {
-            let found = silence::excuse(world, silent.since);
-            found.map(|found| excuse = Some(found)).is_none()
-        });
-
-        let lacks_successes = self.stats.verdict != Verdict::Valid || !self.unread.is_empty();
-        let may_be_excused = lacks_successes && self.silent.is_empty() && self.unsupported.is_empty();
-        let first_failed = world.history().iter().find(|invocation| invocation.answer().is_none());
-        let for_counts = first_failed
-            .filter(|_| may_be_excused)
-            .and_then(|first| silence::excuse(world, first.interval.invoked));
-
-        if for_counts.is_some() || !world.starved_nodes().is_empty() {
-            self.stats.verdict = self.stats.verdict.min(Verdict::Unknown);
-        }
-        self.excuse = for_counts.or(excuse);
-    }
-
-    /// Blames no node for a late recovery if a simulated node can have waited for another thread. Returns whether that
-    /// thread also explains the anomalies.
-    fn excuse_delays(&mut self, world: &World) -> bool {
-        let Some(excuse) = silence::thread_excuse(world) else { return false };
-        let lacks_values = self.lacks_values(world);
-        if lacks_values || !self.stuck.is_empty() {
-            self.stuck.clear();
-            self.excuse = Some(excuse);
-        }
-        // A node can also lack values because it has not persisted them.
-        lacks_values && !world.faults().iter().any(|window| window.fault.kills())
     }
 }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use super::counts::count_operations;
-use super::decision::{Decision, decide};
-use super::excuses::Faults;
+use super::decision::Decision;
 use super::gap::Gap;
 use super::note::{Note, Topics};
 use super::observed::Observations;
@@ -43,7 +42,7 @@ impl Judgement {
         names: Arc<Names>,
     ) -> Self {
         let finding = workload.check_with_names(history, settings, &names);
-        Self::from_finding(finding, history, workload, settings, Faults::Unknown, names)
+        Self::from_finding(finding, history, workload, settings, None, names)
     }
 
     /// Checks a test that has ended, or a recorded history.
@@ -63,7 +62,7 @@ impl Judgement {
             clients: world.clients(),
         };
         let finding = world.workload().check_test(&test);
-        Self::from_finding(finding, history, world.workload(), settings, Faults::OfTest(world), names)
+        Self::from_finding(finding, history, world.workload(), settings, Some(world), names)
     }
 
     /// Adds to the result of the workload's checker whether the history has enough evidence.
@@ -72,13 +71,13 @@ impl Judgement {
         history: &[Invocation],
         workload: &dyn Workload,
         settings: &Settings,
-        faults: Faults<'_>,
+        test: Option<&World>,
         names: Arc<Names>,
     ) -> Self {
         let mut verdict = finding.verdict();
         let mut notes = Vec::<Note>::new();
         // Only a recorded history has unknown faults. For a test, `Results` judges the evidence.
-        if verdict == Verdict::Valid && matches!(faults, Faults::Unknown) {
+        if verdict == Verdict::Valid && test.is_none() {
             let mut missing = order::missing(workload, settings, &names);
             // The rules of evidence depend on what each kind of operation does.
             let has_known_kinds = !properties(workload).has_unknown_kinds;
@@ -101,7 +100,7 @@ impl Judgement {
         notes.extend(workload.notes(history).into_iter().map(Note::from));
         let mut topics = Topics::default();
 
-        let stats = count_operations(history, workload, settings, faults);
+        let stats = count_operations(history, workload, settings, test);
         Self {
             verdict,
             finding,
@@ -116,7 +115,7 @@ impl Judgement {
 
     /// The outcome of the check, which a wrong refusal keeps from a pass.
     pub(crate) fn decision(&self) -> Decision {
-        decide([(self.verdict, &self.wrong_refusal.iter().cloned().collect())])
+        Decision::of(self.verdict, &self.wrong_refusal)
     }
 
     /// The reasons for the verdict, the most important first.

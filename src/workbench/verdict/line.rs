@@ -6,7 +6,7 @@ use super::note::{Note, Topic};
 use super::why::Why;
 
 /// A sentence, and what it is for.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Line {
     pub(crate) kind: Kind,
     pub(crate) text: String,
@@ -23,12 +23,11 @@ pub(crate) struct Line {
     #[serde(skip)]
     pub(crate) why: Option<Why>,
     #[serde(skip)]
-    #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands select notes"))]
     pub(crate) topic: Option<Topic>,
 }
 
 /// What a line is for. A short summary has the kinds up to `Help`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Kind {
     /// What is wrong, and how often.
@@ -71,21 +70,14 @@ pub(crate) enum Kind {
     /// A count, or another fact that the page has in a section of its own.
     Figure,
     /// Any other sentence. Later versions can write further kinds.
+    #[default]
     #[serde(other)]
     Detail,
 }
 
 impl Line {
     pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
-        Self {
-            kind,
-            text: text.into(),
-            part: None,
-            is_wrong: false,
-            is_summary: false,
-            why: None,
-            topic: None,
-        }
+        Self { kind, text: text.into(), ..Self::default() }
     }
 
     pub(crate) fn of_operation(title: String, is_wrong: bool) -> Self {
@@ -165,13 +157,11 @@ impl Lines {
     }
 
     /// Returns what leads from a finding to its cause: the messages of the wrong operations, and the help.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn leads(&self) -> impl Iterator<Item = String> {
         self.of_operations().flatten().chain(self.of_kind(Kind::Help)).map(Line::full)
     }
 
     /// Returns the title and the messages of each wrong operation.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn of_operations(&self) -> impl Iterator<Item = &[Line]> {
         self.0.chunk_by(|_, next| next.kind == Kind::Call).filter(|lines| lines[0].kind == Kind::Operation)
     }

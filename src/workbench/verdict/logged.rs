@@ -170,18 +170,7 @@ impl Stderr<'_> {
             line: without_date(self.lines[line]).trim_end(),
             after: &self.lines[line + 1..self.lines.len().min(line + 1 + TRACE_MAX)],
         };
-        let at = self.times[line];
-        let error = |class, text| Error {
-            node,
-            at,
-            line,
-            class,
-            is_exception: false,
-            is_certain: false,
-            is_uncaught: false,
-            text,
-            place: None,
-        };
+        let error = |class, text| Error { node, at: self.times[line], line, class, text, ..Error::default() };
 
         if let Some(text) = excerpt.missing_await() {
             return Some(Error { place: excerpt.place(), ..error(Class::Bug, text.to_owned()) });
@@ -211,17 +200,18 @@ impl Stderr<'_> {
 }
 
 /// How sure it is that an error is a mistake of the node. The surest comes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     /// An exception, a missing `await`, or an error of the protocol that no fault causes.
     Bug,
     /// Any other error. Correct nodes also log errors when a fault makes a peer unreachable.
+    #[default]
     Other,
     /// An error response that correct nodes get, such as that for a missing key. It is not listed.
     Routine,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Error {
     pub(super) node: usize,
     pub(super) at: Instant,

@@ -2,10 +2,10 @@
 
 use super::gap::endless_advice;
 use super::line::{Kind, Line, Lines};
-use super::main_failure::MainFailure;
 use super::reason::{self, NOTHING_CHECKED};
 use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
+use crate::workbench::checker::question::Question;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{counted, share};
@@ -54,7 +54,6 @@ pub(crate) struct MainFinding<'a> {
 
 impl Judgement {
     /// Returns the name of the finding, unless the history is valid, and the lines of the summary.
-    #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only `check` prints them"))]
     pub(crate) fn lines(&self) -> (Option<&'static str>, Lines) {
         let mut lines = Lines::default();
         let name = if self.verdict == Verdict::Invalid {
@@ -103,7 +102,7 @@ impl Results {
         let mut main = match reason {
             Reason::Ended(_) => {
                 let failure = self.failure.as_ref()?;
-                let (time, noun) = (self.names.time(failure.at), failure_noun(&failure.kind));
+                let (time, noun) = (self.names.time(failure.at), failure_words(&failure.kind).1);
                 let headline = if self.has_endless_messages() {
                     format!("the test ended after {time}: endless messages")
                 } else {
@@ -120,11 +119,9 @@ impl Results {
                     }
                     _ => format!("{} on stdout broke the protocol", counted(count, "line")),
                 };
-                main(failure_name(&violation.kind), Some(headline), false)
+                main(failure_words(&violation.kind).0, Some(headline), false)
             }
-            Reason::Anomaly if self.main_failure() == Some(MainFailure::Isolated) => {
-                main("isolated", None, false)
-            }
+            Reason::Anomaly if self.is_explained_by_isolation() => main("isolated", None, false),
             Reason::Anomaly => main(self.name_anomaly(world), None, true),
             Reason::Unresponsive => {
                 let nodes = share(self.silent.len(), world.settings().nodes, "node");
@@ -165,7 +162,6 @@ impl Results {
     }
 
     /// Whether the test shows no fault of a node: it is valid or lacks results, which a busy machine explains.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn shows_no_fault(&self) -> bool {
         let lacks_results = |reason: &Reason| {
             matches!(reason, Reason::NotObserved(_) | Reason::NothingChecked | Reason::Unread(_))
@@ -176,11 +172,15 @@ impl Results {
     }
 
     /// Whether a node has refused `init` after a call to a service. While many nodes start, that call can time out.
-    #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn gave_up_on_service(&self, world: &World) -> bool {
         let kind = self.failure.as_ref().map(|failure| &failure.kind);
         matches!(kind, Some(FailureKind::Protocol(ProtocolErrorKind::WrongResponse { request: "init", .. })))
             && world.has_calls_to_services()
+    }
+
+    /// Whether all anomalies are missing values, and the nodes sent each other no message.
+    pub(crate) fn is_explained_by_isolation(&self) -> bool {
+        self.is_isolated && self.finding.verdict() == Verdict::Invalid && self.finding.is_mere_lack()
     }
 
     fn has_exception(&self) -> bool {
@@ -205,8 +205,9 @@ impl Results {
         let remedy =
             self.why.first().and_then(|why| why.remedy).filter(|_| main.has_cause && main.name != EXCEPTION);
         // The logs of replicas can agree on a write for which a client got an error.
-        let may_disagree =
-            main.name == "nonlinearizable" && world.has_messages_between_nodes() && !self.shows_failed_write;
+        let may_disagree = main.name == "nonlinearizable"
+            && world.has_messages_between_nodes()
+            && !matches!(self.finding.questions(world.history()).first(), Some(Question::Denied { .. }));
         let step = match (remedy, main.reason) {
             (Some(remedy), _) => remedy.to_owned(),
             _ if OWN_CAUSES.contains(&main.name) => return catalog::next_step(main.name, self.workload),
@@ -253,13 +254,13 @@ impl Results {
             return "swapped";
         }
         if let Some(violation) = self.violation_behind_timeout() {
-            return failure_name(&violation.kind);
+            return failure_words(&violation.kind).0;
         }
         match kind {
             _ if *verdict != kind.verdict() && world.waits().real_time.is_some() => "real-time",
             _ if *verdict != kind.verdict() => "busy-machine",
             FailureKind::Timeout(_) if world.waits().starting_servers.contains(node) => "slow-init",
-            _ => failure_name(kind),
+            _ => failure_words(kind).0,
         }
     }
 
@@ -286,71 +287,41 @@ impl Results {
     }
 }
 
-const fn failure_noun(kind: &FailureKind) -> &'static str {
+/// Returns the name of a failure in the catalog, and its noun in a headline.
+const fn failure_words(kind: &FailureKind) -> (&'static str, &'static str) {
     match kind {
-        FailureKind::Protocol(_) => "protocol error",
-        FailureKind::Assertion(_) => "failed assertion",
-        FailureKind::Disagreement(_) => "disagreement",
-        FailureKind::Panic(_) => "panic",
-        FailureKind::DataRace => "data race",
-        FailureKind::Crash => "crash or exit",
-        FailureKind::Timeout(_) => "no response",
-        FailureKind::UnreadInbox => "unread stdin",
-        FailureKind::Limit(_) => "limit reached",
-        FailureKind::OutsidePeer => "outside peer",
+        FailureKind::Protocol(kind) => (violation_name(kind), "protocol error"),
+        FailureKind::Assertion(_) => ("assertion", "failed assertion"),
+        FailureKind::Disagreement(_) => ("disagreement", "disagreement"),
+        FailureKind::Panic(_) => (EXCEPTION, "panic"),
+        FailureKind::DataRace => ("data-race", "data race"),
+        FailureKind::Crash => ("exited", "crash or exit"),
+        FailureKind::Timeout(_) => ("no-init", "no response"),
+        FailureKind::UnreadInbox => ("unread-stdin", "unread stdin"),
+        FailureKind::Limit(_) => ("limit", "limit reached"),
+        FailureKind::OutsidePeer => ("outside-peer", "outside peer"),
     }
 }
 
-const fn failure_name(kind: &FailureKind) -> &'static str {
+const fn violation_name(kind: &ProtocolErrorKind) -> &'static str {
     match kind {
-        FailureKind::Protocol(kind) => match kind {
-            ProtocolErrorKind::LineTooLong
-            | ProtocolErrorKind::BlankLine
-            | ProtocolErrorKind::NotJson { .. }
-            | ProtocolErrorKind::InvalidEnvelope { .. }
-            | ProtocolErrorKind::UnknownKey => NOT_A_MESSAGE,
-            ProtocolErrorKind::UnknownSrc | ProtocolErrorKind::UnknownDest => "unknown-address",
-            ProtocolErrorKind::MissingInReplyTo => "no-in-reply-to",
-            ProtocolErrorKind::InvalidHeader { .. } | ProtocolErrorKind::WrongResponse { .. } => {
-                "wrong-response"
-            }
-        },
-        FailureKind::Assertion(_) => "assertion",
-        FailureKind::Disagreement(_) => "disagreement",
-        FailureKind::Panic(_) => "exception",
-        FailureKind::DataRace => "data-race",
-        FailureKind::Crash => "exited",
-        FailureKind::Timeout(_) => "no-init",
-        FailureKind::UnreadInbox => "unread-stdin",
-        FailureKind::Limit(_) => "limit",
-        FailureKind::OutsidePeer => "outside-peer",
+        ProtocolErrorKind::LineTooLong
+        | ProtocolErrorKind::BlankLine
+        | ProtocolErrorKind::NotJson { .. }
+        | ProtocolErrorKind::InvalidEnvelope { .. }
+        | ProtocolErrorKind::UnknownKey => NOT_A_MESSAGE,
+        ProtocolErrorKind::UnknownSrc | ProtocolErrorKind::UnknownDest => "unknown-address",
+        ProtocolErrorKind::MissingInReplyTo => "no-in-reply-to",
+        ProtocolErrorKind::InvalidHeader { .. } | ProtocolErrorKind::WrongResponse { .. } => "wrong-response",
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workbench::checker::requirement::Requirement;
 
     #[test]
-    fn each_reason_and_failure_has_a_next_step() {
-        let reasons = [
-            Reason::Unresponsive,
-            Reason::NoRecovery,
-            Reason::Unsupported("cas"),
-            Reason::Unread("read"),
-            Reason::Undecided,
-            Reason::NothingChecked,
-            Reason::NoSuccess(String::new()),
-            Reason::NotObserved(String::new()),
-            Reason::Unavailable,
-            Reason::Unmet(Requirement::StoresWrites, String::new()),
-            Reason::CutPlan,
-            Reason::RealTime,
-            Reason::BusyMachine,
-            Reason::PowerLossNotApplied,
-            Reason::EarlierFile(String::new()),
-        ];
+    fn each_failure_has_a_next_step() {
         let failures = [
             FailureKind::Protocol(ProtocolErrorKind::BlankLine),
             FailureKind::Protocol(ProtocolErrorKind::UnknownDest),
@@ -366,8 +337,7 @@ mod tests {
             FailureKind::OutsidePeer,
         ];
 
-        let names =
-            reasons.iter().map(|reason| reason.name().unwrap()).chain(failures.iter().map(failure_name));
+        let names = failures.iter().map(|kind| failure_words(kind).0);
         for name in names.chain([
             "swapped",
             "slow-init",

@@ -19,7 +19,6 @@ pub(crate) enum Topic {
     AllowedAnomalies,
 }
 
-#[cfg(all(unix, feature = "cli"))]
 impl Topic {
     /// Whether the note says that something did not happen, so that another test can disprove it.
     pub(crate) const fn is_lack(&self) -> bool {

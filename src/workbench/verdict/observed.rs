@@ -132,37 +132,14 @@ impl Observations {
 
     /// Looks for a transaction that read a write of another transaction, and of one on another node.
     fn foreign_write(&mut self, history: &[Invocation]) {
-        let transactions = history.iter().enumerate().filter(|(_, invocation)| {
-            invocation.operation.f == "txn" && invocation.outcome.completion() != Completion::Fail
-        });
-        let Some((_, first)) = transactions.clone().next() else { return };
-        let has_several_nodes = transactions.clone().any(|(_, invocation)| invocation.node != first.node);
-
-        let mut writers = HashMap::new();
-        let (mut is_foreign, mut is_remote) = (false, false);
-        // Writers are collected during the loop, because it usually ends within a few transactions.
-        // The second pass finds writers that began after their readers.
-        for (index, transaction) in transactions.clone().chain(transactions) {
-            for access in accesses(transaction) {
-                match access {
-                    Access::Write(version) => {
-                        writers.insert(version, index);
-                    }
-                    Access::Read(version) => {
-                        let Some(&writer) = writers.get(&version) else { continue };
-                        is_foreign |= writer != index;
-                        is_remote |= history[writer].node != transaction.node;
-                    }
-                }
-            }
-            if is_remote || (is_foreign && !has_several_nodes) {
-                break;
-            }
-        }
-
+        let Some(first) = transactions(history).next() else { return };
+        let has_several_nodes = transactions(history).any(|other| other.node != first.node);
+        let mut foreign =
+            reads_from(history).filter(|&(writer, reader)| !std::ptr::eq(writer, reader)).peekable();
+        let is_foreign = foreign.peek().is_some();
         self.add(FOREIGN_WRITE, is_foreign);
         if is_foreign && has_several_nodes {
-            self.add(REMOTE_WRITE, is_remote);
+            self.add(REMOTE_WRITE, foreign.any(|(writer, reader)| writer.node != reader.node));
         } else if has_several_nodes {
             // No note: that of `FOREIGN_WRITE` implies this one.
             self.missing.push(REMOTE_WRITE.to_owned());
@@ -202,22 +179,29 @@ impl Observations {
     }
 }
 
-/// A read or write of a transaction, with its key and value.
-enum Access {
-    Read((i64, i64)),
-    Write((i64, i64)),
+/// Returns the transactions that can have taken effect.
+fn transactions(history: &[Invocation]) -> impl Iterator<Item = &Invocation> {
+    history.iter().filter(|one| one.operation.f == "txn" && one.outcome.completion() != Completion::Fail)
 }
 
-/// Returns an access for each write of a transaction, and for each value that it read.
-fn accesses(transaction: &Invocation) -> Vec<Access> {
-    let mut accesses = Vec::new();
-    for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
-        let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };
-        let Some(key) = key.as_int() else { continue };
-
-        let access = if matches!(f.as_text(), Some("r" | READ)) { Access::Read } else { Access::Write };
-        let values = value.as_int().into_iter().chain(value.items().filter_map(|element| element.as_int()));
-        accesses.extend(values.map(|value| access((key, value))));
-    }
-    accesses
+/// Returns the writer and the reader of each value that a transaction has read. A pair can occur twice.
+pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invocation, &Invocation)> {
+    // Writers are collected on the way, because a caller usually stops within a few transactions.
+    // The second pass finds writers that began after their readers.
+    let mut writers = HashMap::new();
+    transactions(history).chain(transactions(history)).flat_map(move |transaction| {
+        let mut pairs = Vec::new();
+        for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
+            let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };
+            let values =
+                value.as_int().into_iter().chain(value.items().filter_map(|element| element.as_int()));
+            let versions = values.filter_map(|value| Some((key.as_int()?, value)));
+            if matches!(f.as_text(), Some("r" | READ)) {
+                pairs.extend(versions.filter_map(|version| Some((*writers.get(&version)?, transaction))));
+            } else {
+                writers.extend(versions.map(|version| (version, transaction)));
+            }
+        }
+        pairs
+    })
 }

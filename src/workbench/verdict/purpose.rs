@@ -1,13 +1,11 @@
 //! Finds the purpose of a test of `messenger test`.
 
-#[cfg(all(unix, feature = "cli"))]
 use super::gap::Gap;
-#[cfg(all(unix, feature = "cli"))]
 use super::gap_kind::GapKind;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
-use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::history::{ErrorKind, Invocation, never_sent};
 use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
@@ -35,7 +33,6 @@ fn is_regression_test(world: &World, plan: &Plan, checked: Verdict) -> bool {
 }
 
 /// Returns why a valid test of a short or saved plan does not show that its failure is mended.
-#[cfg(all(unix, feature = "cli"))]
 pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
     let planned_operations = plan.operations.as_ref()?.len();
     let (is_short, is_from_search) = (plan.is_short(), plan.origin.is_from_search());
@@ -50,7 +47,7 @@ pub(crate) fn gap_of_run(world: &World, plan: &Plan) -> Option<Gap> {
         sent.rfind(|other| other.interval.invoked <= unsent.interval.invoked).is_some_and(has_result)
     };
     if (is_short && started().count() < planned_operations)
-        || !crate::workbench::history::never_sent(world.history()).values().all(follows_result)
+        || !never_sent(world.history()).values().all(follows_result)
     {
         return Some(Gap::from(GapKind::UnstartedOperation));
     }

@@ -1,5 +1,6 @@
 //! The reasons for the verdict of a test. The verdict, the order of the sentences and the signature follow from them.
 
+use super::requirement::Violation;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::requirement::Requirement;
 
@@ -31,12 +32,11 @@ pub(crate) enum Reason {
     NotObserved(String),
     /// Fewer operations succeeded than the availability requires.
     Unavailable,
-    /// The test is otherwise valid, but fails a requirement of its exercise, as the sentence explains.
-    Unmet(Requirement, String),
+    /// The test is otherwise valid, but fails a requirement of its exercise, as the violation explains.
+    Unmet(Requirement, Violation),
     /// The test is otherwise valid, but its final reads have not checked each written key, as the sentence explains.
     UnreadKeys(String),
     /// The plan lacks the rest of a test that ended early.
-    #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands repeat reports"))]
     CutPlan,
     /// A node depends on real time, which can be the cause of missing responses or values.
     RealTime,
@@ -57,7 +57,10 @@ pub(super) const NOTHING_CHECKED: &str = "nothing-checked";
 /// What a reason is about.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
-    Nodes,
+    /// The results of the operations.
+    History,
+    /// How the nodes have run.
+    Run,
     /// The machine or the workbench.
     Machine,
 }
@@ -67,27 +70,28 @@ impl Reason {
     ///
     /// Some reasons have no name here, because it depends on their details.
     const fn row(&self) -> (Verdict, Option<&'static str>, Source) {
-        use Source::{Machine, Nodes};
+        use Source::{History, Machine, Run};
         use Verdict::{Invalid, Unknown, Valid};
         match self {
-            Self::Ended(verdict) => (*verdict, None, Nodes),
-            Self::ProtocolError | Self::Anomaly => (Invalid, None, Nodes),
-            Self::Unresponsive => (Invalid, Some("unresponsive"), Nodes),
-            Self::NoRecovery => (Invalid, Some("no-recovery"), Nodes),
-            Self::Unsupported(_) => (Valid, Some("not-supported"), Nodes),
-            Self::Unread(_) | Self::UnreadKeys(_) => (Unknown, Some("no-final-read"), Nodes),
-            Self::Undecided => (Unknown, Some("undecided"), Nodes),
-            Self::NothingChecked => (Unknown, Some(NOTHING_CHECKED), Nodes),
-            Self::NoSuccess(_) => (Invalid, Some("no-success"), Nodes),
-            Self::NotObserved(_) => (Unknown, Some("not-observed"), Nodes),
-            Self::Unavailable => (Invalid, Some("unavailable"), Nodes),
-            Self::Unmet(..) => (Invalid, Some("unmet-requirement"), Nodes),
-            Self::CutPlan => (Unknown, Some(CUT_PLAN), Nodes),
+            Self::Ended(verdict) => (*verdict, None, Run),
+            Self::ProtocolError => (Invalid, None, Run),
+            Self::Anomaly => (Invalid, None, History),
+            Self::Unresponsive => (Invalid, Some("unresponsive"), History),
+            Self::NoRecovery => (Invalid, Some("no-recovery"), History),
+            Self::Unsupported(_) => (Valid, Some("not-supported"), History),
+            Self::Unread(_) | Self::UnreadKeys(_) => (Unknown, Some("no-final-read"), History),
+            Self::Undecided => (Unknown, Some("undecided"), History),
+            Self::NothingChecked => (Unknown, Some(NOTHING_CHECKED), History),
+            Self::NoSuccess(_) => (Invalid, Some("no-success"), History),
+            Self::NotObserved(_) => (Unknown, Some("not-observed"), History),
+            Self::Unavailable => (Invalid, Some("unavailable"), History),
+            Self::Unmet(..) => (Invalid, Some("unmet-requirement"), History),
+            Self::CutPlan => (Unknown, Some(CUT_PLAN), Run),
             Self::RealTime => (Unknown, Some("real-time"), Machine),
             Self::BusyMachine => (Unknown, Some("busy-machine"), Machine),
             Self::PowerLossNotApplied => (Unknown, Some("power-loss-not-applied"), Machine),
-            Self::EarlierFile(_) => (Unknown, Some("earlier-file"), Nodes),
-            Self::Gap(_) => (Unknown, None, Nodes),
+            Self::EarlierFile(_) => (Unknown, Some("earlier-file"), Run),
+            Self::Gap(_) => (Unknown, None, Run),
         }
     }
 
@@ -97,6 +101,10 @@ impl Reason {
 
     pub(super) const fn name(&self) -> Option<&'static str> {
         self.row().1
+    }
+
+    pub(super) fn is_of_history(&self) -> bool {
+        self.row().2 == Source::History
     }
 }
 
@@ -150,11 +158,12 @@ mod tests {
     use Verdict::{Invalid, Unknown, Valid};
 
     use super::*;
+    use crate::workbench::verdict::catalog::next_step;
 
     const PURPOSES: [Purpose; 3] = [Purpose::Find, Purpose::Idle, Purpose::Regression];
 
     #[test]
-    fn each_reason_has_a_verdict_for_each_purpose() {
+    fn each_reason_has_a_verdict_for_each_purpose_and_a_next_step() {
         let table = [
             (Reason::Ended(Invalid), [Invalid, Invalid, Invalid]),
             (Reason::Ended(Unknown), [Unknown, Unknown, Unknown]),
@@ -169,7 +178,7 @@ mod tests {
             (Reason::NoSuccess("cas".into()), [Invalid, Invalid, Invalid]),
             (Reason::NotObserved("cas".into()), [Unknown, Unknown, Valid]),
             (Reason::Unavailable, [Invalid, Invalid, Invalid]),
-            (Reason::Unmet(Requirement::StoresWrites, String::new()), [Invalid, Invalid, Invalid]),
+            (Reason::Unmet(Requirement::StoresWrites, Violation::default()), [Invalid, Invalid, Invalid]),
             (Reason::UnreadKeys(String::new()), [Unknown, Unknown, Unknown]),
             (Reason::CutPlan, [Unknown, Unknown, Unknown]),
             (Reason::RealTime, [Unknown, Unknown, Unknown]),
@@ -180,6 +189,7 @@ mod tests {
         for (reason, expected) in table {
             let verdicts = PURPOSES.map(|purpose| verdict(std::slice::from_ref(&reason), purpose));
             assert_eq!(verdicts, expected, "{reason:?}");
+            assert!(reason.name().is_none_or(|name| next_step(name, "echo").is_some()), "{reason:?}");
         }
     }
 

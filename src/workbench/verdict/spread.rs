@@ -117,5 +117,5 @@ impl<'a> Spread<'a> {
 
 /// The recorded messages between nodes and services.
 pub(super) fn between_servers(world: &World) -> impl Iterator<Item = &Entry> {
-    world.journal().entries().iter().filter(|entry| !entry.src.is_client() && !entry.dest.is_client())
+    world.journal().entries().iter().filter(|entry| entry.is_between_servers())
 }

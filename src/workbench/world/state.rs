@@ -484,6 +484,17 @@ impl World {
         self.cluster.nemesis.active()
     }
 
+    /// Returns the node that ended the test because it did not respond or read, if there is one.
+    pub(crate) fn stuck_node(&self) -> Option<usize> {
+        let failure = self.failure()?;
+        matches!(failure.kind, FailureKind::Timeout(_) | FailureKind::UnreadInbox).then_some(failure.node)
+    }
+
+    /// The address from which the requests of an operation come.
+    pub(crate) fn client_of(&self, operation: &Invocation) -> Option<Address> {
+        self.clients().get(&operation.process).copied().map(Address::Client)
+    }
+
     /// The client number of each process.
     pub(crate) const fn clients(&self) -> &BTreeMap<usize, usize> {
         &self.clients.client_numbers

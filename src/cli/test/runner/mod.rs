@@ -38,12 +38,12 @@ use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::Reason;
-use crate::workbench::verdict::combined::Combined;
-use crate::workbench::verdict::decision::{Decision, decide};
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::{Gap, Gaps};
-use crate::workbench::verdict::gap_kind::Place;
+use crate::workbench::verdict::gap_kind::{GapKind, Place};
 use crate::workbench::verdict::line::Kind;
 use crate::workbench::verdict::note::Topic;
+use crate::workbench::verdict::tally::Tally;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
 
@@ -62,7 +62,9 @@ pub(super) struct Runner<'a> {
     /// A case for each test that has ended.
     pub(super) cases: Vec<Case>,
     /// The verdict and the gaps of each test that has ended.
-    runs: Vec<(Verdict, Gaps)>,
+    pub(super) tally: Tally,
+    /// The number of plans whose run has shown a gap.
+    pub(super) weak_plans: usize,
     pub(super) scope: Scope,
     /// With `--last --json`: the passed repetition, whose line waits for the tests of its task.
     repetition: Option<Outcome>,
@@ -93,7 +95,9 @@ struct SoFar {
     disturbed: BTreeMap<u64, Disturbed>,
     /// The patterns of the reasons of the first runs that have a second one.
     confirmed_reasons: BTreeSet<String>,
-    combined: Combined,
+    shown: Tally,
+    /// Whether the last test was valid after a run that has failed.
+    has_failed_run: bool,
     printed_gaps: Gaps,
     has_printed_notes: bool,
     /// The topics of the notes that each test has.
@@ -120,7 +124,8 @@ impl<'a> Runner<'a> {
             store,
             confinement: None,
             cases: Vec::new(),
-            runs: Vec::new(),
+            tally: Tally::default(),
+            weak_plans: 0,
             scope: Scope::Single,
             repetition: None,
             repetition_gaps: Gaps::default(),
@@ -316,7 +321,9 @@ impl<'a> Runner<'a> {
         self.cases.push(self.case(job, &ended, took));
 
         let gaps = &ended.outcome.gaps;
-        self.runs.push((ended.outcome.checked_verdict(), gaps.clone()));
+        self.tally.add(ended.outcome.checked_verdict(), gaps.clone());
+        self.weak_plans += usize::from(gaps.iter().any(Gap::is_of_run));
+        self.so_far.has_failed_run = gaps.has_kind(GapKind::FailedRun);
         let mut new = gaps.clone();
         new.retain(|gap| self.scope != Scope::Task || !self.so_far.printed_gaps.contains(gap));
         // A new gap that only this run has shown needs the full summary, also for a quiet pass.
@@ -396,7 +403,7 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(self.args.graded_gap.clone().unwrap_or_default());
             outcome.gaps.extend(job.gaps_of_run(&world));
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
-            let mut shown = Combined::of_test(&world, &results, &plan);
+            let mut shown = Tally::shown_by(&world, &results, &plan);
             if job.short_limit_of(seed).is_some() {
                 // A short test can show an effect, but need not.
                 shown.unobserved.clear();
@@ -455,13 +462,14 @@ impl<'a> Runner<'a> {
     }
 
     /// Adds the gaps that only all tests of a job can show to the test that has just passed.
-    fn combine(&mut self, job: &Job<'_>, shown: Combined, outcome: &mut Outcome) {
-        self.so_far.combined.add(shown);
-        if self.ended_tests() == job.count() {
-            let combined = mem::take(&mut self.so_far.combined);
-            combined.update(&mut outcome.gaps);
-            outcome.shown = self.args.graded.is_some().then_some(combined);
+    fn combine(&mut self, job: &Job<'_>, shown: Tally, outcome: &mut Outcome) {
+        if self.ended_tests() != job.count() {
+            return self.so_far.shown.merge(shown);
         }
+        let mut tally = mem::take(&mut self.so_far.shown);
+        tally.merge(Tally { gaps: mem::take(&mut outcome.gaps), ..shown });
+        outcome.gaps = mem::take(&mut tally.gaps);
+        outcome.shown = self.args.graded.is_some().then_some(tally);
     }
 
     /// The number of distinct gaps of the last job, if its last line has to mention them.
@@ -574,16 +582,6 @@ impl<'a> Runner<'a> {
             lines.push(last_line(outcome.decision().verdict()).to_owned());
         }
         lines
-    }
-
-    /// The outcome of all tests so far.
-    pub(super) fn decision(&self) -> Decision {
-        decide(self.runs.iter().map(|(verdict, gaps)| (*verdict, gaps)))
-    }
-
-    /// Returns the number of plans whose run has shown a gap.
-    pub(super) fn weak_plans(&self) -> usize {
-        self.runs.iter().filter(|(_, gaps)| gaps.iter().any(Gap::is_of_run)).count()
     }
 
     fn summary(

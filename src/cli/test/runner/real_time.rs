@@ -23,7 +23,6 @@ use crate::workbench::driver::subject::Subject;
 use crate::workbench::interrupt;
 use crate::workbench::text::format::{counted, with_path};
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::verdict::gap_kind::GapKind;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum failed tests that run again alone. With a shared file, each test can fail beside others and pass alone.
@@ -93,8 +92,7 @@ impl Runner<'_> {
             let test = self.test_creator(job, subject)(plan)?;
             let judged = self.run_announced(&test)?;
             let status = self.finish(test, judged, None)?;
-            let was_valid_alone = self.runs.last().is_some_and(|(_, gaps)| gaps.has_kind(GapKind::FailedRun));
-            if status != unknown || !was_valid_alone {
+            if status != unknown || !self.so_far.has_failed_run {
                 return Ok(status);
             }
         }

@@ -84,7 +84,7 @@ fn wrong_operations(world: &World, results: &Results) -> Vec<usize> {
         Some(Reason::Anomaly | Reason::Unresponsive) => {
             operations_of_anomaly(world, results).unwrap_or_default()
         }
-        Some(Reason::Unmet(..)) => results.unmet_operations.clone(),
+        Some(Reason::Unmet(_, violation)) => violation.operations.clone(),
         Some(Reason::NoRecovery) => world.refusals().iter().copied().take(1).collect(),
         _ => Vec::from_iter(results.failed_request(world)),
     };

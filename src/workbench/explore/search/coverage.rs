@@ -56,11 +56,11 @@ impl Coverage {
 
     fn of_injected(findings: &Findings) -> Self {
         let effects = &findings.effects;
-        let was_injected = |fault: Fault| findings.combined.has_injected(fault);
+        let was_injected = |fault: Fault| findings.tally.has_injected(fault);
 
         let mut coverage = Self {
             has_calls_to_services: effects.has_calls_to_services,
-            has_injected: !findings.combined.faults.is_empty(),
+            has_injected: !findings.tally.faults.is_empty(),
             ..Self::default()
         };
         for &kind in Fault::EVERY {

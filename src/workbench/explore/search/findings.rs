@@ -9,13 +9,14 @@ use super::failures::Failures;
 use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::fault::Time;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
-use crate::workbench::verdict::combined::{Combined, add_counts};
-use crate::workbench::verdict::decision::decide;
-use crate::workbench::verdict::gap::{Gap, Gaps};
+use crate::workbench::verdict::decision::Decision;
+use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::verdict::tally::{Tally, add_counts};
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;
@@ -29,8 +30,9 @@ pub(crate) struct Findings {
     #[serde(flatten)]
     pub(crate) unknown: UnknownSeeds,
     pub(crate) messages: u64,
+    /// Has the gaps of the search, and of any of its seeds.
     #[serde(flatten)]
-    pub(crate) combined: Combined,
+    pub(crate) tally: Tally,
     /// The counts for each text of `sometimes!`.
     pub(crate) sometimes: BTreeMap<String, Sometimes>,
     /// Older summaries lack this field.
@@ -42,9 +44,6 @@ pub(crate) struct Findings {
     /// The note of a seed in which localhost has led to another node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) crossing: Option<String>,
-    /// The gaps of the search, and of any of its seeds.
-    #[serde(flatten)]
-    pub(crate) gaps: Gaps,
     /// Only the summaries of earlier versions have this in place of a gap.
     #[serde(default, skip_serializing)]
     has_unchecked_refusals: bool,
@@ -115,14 +114,14 @@ pub(crate) struct Sometimes {
 
 impl Findings {
     /// Adds a seed, and what it has `shown`. Its failure, or its reason to be unknown, is added separately.
-    pub(super) fn add_seed(&mut self, tried: &Tried, shown: Combined) {
+    pub(super) fn add_seed(&mut self, tried: &Tried, shown: Tally) {
         self.seeds += 1;
         self.messages += tried.messages;
         self.without_clients += usize::from(tried.settings.workers < tried.settings.nodes);
         self.simulated += Duration::from(tried.simulated);
 
         self.effects.add(Effects::of(tried));
-        self.combine(Combined {
+        self.combine(Tally {
             faults: tried.faults.iter().map(|(&fault, &count)| (fault.to_owned(), count)).collect(),
             // The search prints these counts, so they are those of the notes in its reports.
             unobserved: tried.unobserved.iter().map(|effect| (effect.clone(), 1)).collect(),
@@ -136,7 +135,10 @@ impl Findings {
     /// Adds the warning for a seed that has passed only with a long recovery.
     pub(super) fn add_slow_seed(&mut self, settings: &Settings) {
         self.slow_seeds += 1;
-        self.gaps.add(Gap::of_slow_recovery(settings.seed, settings.recovery));
+        let (seed, recovery) = (settings.seed, Time(settings.recovery));
+        let text =
+            format!("in seed {seed}, values were missing {recovery} after the faults, which `test` fails");
+        self.tally.gaps.add(Gap::new(GapKind::SlowRecovery, text));
     }
 
     /// Adds the checked responses and the unsent requests of a workload program.
@@ -146,10 +148,9 @@ impl Findings {
     }
 
     /// Adds what a seed or a shard has shown, and updates the gaps.
-    fn combine(&mut self, shown: Combined) {
-        self.combined.add(shown);
-        self.combined.update(&mut self.gaps);
-        self.gaps.extend(self.unknown.gaps());
+    fn combine(&mut self, shown: Tally) {
+        self.tally.merge(shown);
+        self.tally.gaps.extend(self.unknown.gaps());
     }
 
     /// Adds a saved plan that has failed, as a failed seed.
@@ -160,7 +161,7 @@ impl Findings {
         signature: &str,
         references: References,
     ) {
-        self.add_seed(tried, Combined::default());
+        self.add_seed(tried, Tally::default());
         self.failures.add(signature, tried.seed);
         self.failures.set_references(signature, references);
         self.saved_failures.insert((file.to_owned(), signature.to_owned(), tried.seed));
@@ -183,12 +184,12 @@ impl Findings {
         self.effects.add(shard.effects);
         add_counts(&mut self.steps, shard.steps);
         add_counts(&mut self.unsent, shard.unsent);
-        self.gaps.extend(shard.gaps);
         if shard.has_unchecked_refusals {
-            self.gaps
+            self.tally
+                .gaps
                 .add(Gap::new(GapKind::Undecided, "the check of refusals reached its limit in some seeds"));
         }
-        self.combine(shard.combined);
+        self.combine(shard.tally);
         self.add_outside_peers(shard.outside_peers);
         self.crossing = self.crossing.take().or(shard.crossing);
         for (text, sometimes) in shard.sometimes {
@@ -198,7 +199,7 @@ impl Findings {
 
     /// Returns the effects that most seeds have not shown, each with the number of these seeds.
     pub(crate) fn unobserved(&self) -> impl Iterator<Item = (&String, &usize)> {
-        self.combined.unobserved.iter().filter(|&(_, &seeds)| seeds > self.seeds / 2)
+        self.tally.unobserved.iter().filter(|&(_, &seeds)| seeds > self.seeds / 2)
     }
 
     pub(super) fn add_outside_peers(&mut self, peers: impl IntoIterator<Item = String>) {
@@ -222,7 +223,12 @@ impl Findings {
 
     /// The outcome of a complete search.
     pub(crate) fn verdict(&self) -> Verdict {
-        decide([(self.verdict_of_seeds(), &self.gaps)]).verdict()
+        self.decide(self.verdict_of_seeds()).verdict()
+    }
+
+    /// Returns the outcome of this verdict with the gaps of the search.
+    pub(crate) fn decide(&self, verdict: Verdict) -> Decision {
+        Decision::of(verdict, self.tally.gaps.iter())
     }
 
     fn verdict_of_seeds(&self) -> Verdict {

@@ -55,10 +55,10 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::verdict::combined::Combined;
-use crate::workbench::verdict::decision::decide;
+use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::Gaps;
 use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::verdict::tally::Tally;
 use crate::workbench::workload::properties;
 use crate::workbench::world::plan::Plan;
 
@@ -150,7 +150,7 @@ pub(crate) fn search<O: Observer>(
     let State { findings, mut found, .. } = search.state.into_inner().expect("no thread panicked");
     if let Some(run) = failed.filter(|_| findings.verdict() == Verdict::Valid && findings.seeds > 0) {
         let (references, _) = observer.write_report(&run);
-        findings.gaps.add(first_run::gap(&run, references.report.as_deref()));
+        findings.tally.gaps.add(first_run::gap(&run, references.report.as_deref()));
     }
     if !options.keeps_going {
         // Other threads can have found more before they saw the first failure.
@@ -257,7 +257,7 @@ impl<'a, O: Observer> Search<'a, O> {
             run = self.runner.simulate_for_report(Plan { settings, ..plan.clone() }).unwrap_or(run);
         }
         self.state().findings.shared_starts += u64::from(is_shared);
-        self.state().findings.gaps.extend(Gaps::of_settings(&plan));
+        self.state().findings.tally.gaps.extend(Gaps::of_settings(&plan));
         self.record(&plan, &run, difference);
     }
 
@@ -326,11 +326,15 @@ impl<'a, O: Observer> Search<'a, O> {
             is_new_unknown || !gaps.is_empty() || (tried.failure.is_some() && self.reports_failure(rank));
         let (references, summary) = needs_report.then(|| self.report(run)).unzip();
         let references = references.unwrap_or_default();
-        let shown = Combined::of_test(&run.world, &run.results, plan);
+        let shown = Tally::shown_by(&run.world, &run.results, plan);
 
         let mut state = self.state();
         let is_endless = gaps.iter().any(|gap| gap.kind() == GapKind::Endless);
-        state.findings.gaps.extend(gaps.iter().map(|gap| gap.in_seed(seed, references.report.as_deref())));
+        state
+            .findings
+            .tally
+            .gaps
+            .extend(gaps.iter().map(|gap| gap.in_seed(seed, references.report.as_deref())));
         state.findings.add_seed(&tried, shown);
         if properties(plan.workload).has_unknown_kinds {
             state.findings.add_requests(run.world.history());
@@ -351,7 +355,7 @@ impl<'a, O: Observer> Search<'a, O> {
 
         let ended = EndedSeed {
             tried: &tried,
-            verdict: decide([(tried.verdict, &run.results.gaps.iter().cloned().collect())]).verdict(),
+            verdict: Decision::of(tried.verdict, &run.results.gaps).verdict(),
             difference: difference.as_deref(),
             references: &references,
             is_new_failure,

@@ -18,10 +18,10 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::{until_failure, widened};
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::shrink::{Options, Shrunk, hash_of, shrink};
+use crate::workbench::explore::signature::{NEVER_SERVED, of_failure};
 use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
 use crate::workbench::interrupt;
 use crate::workbench::verdict::Results;
-use crate::workbench::verdict::main_failure::MainFailure;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
@@ -113,8 +113,7 @@ impl Reducer<'_> {
         for Shrunk { plan, .. } in &mut candidates {
             plan.origin.was_emptied =
                 plan.operations.as_ref().is_some_and(Vec::is_empty) && !plan.origin.is_from_search();
-            plan.origin.was_data_race =
-                failure.signature == MainFailure::Failure(&FailureKind::DataRace).to_string();
+            plan.origin.was_data_race = failure.signature == of_failure(&FailureKind::DataRace);
         }
         let took = self.started.elapsed();
         runner.check_stopped()?;
@@ -255,7 +254,7 @@ impl Reducer<'_> {
 
     /// A mended node can still need peers to serve a request.
     fn has_fixed_nodes(&self) -> bool {
-        self.limits.keeps_nodes || self.failure.signature == MainFailure::NeverServed.to_string()
+        self.limits.keeps_nodes || self.failure.signature == NEVER_SERVED
     }
 
     fn shrink_with_times(

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::references::References;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
+use crate::workbench::explore::signature::of_failure;
 use crate::workbench::verdict::endless::{LOOP_LIMIT, STORM_LIMIT};
 use crate::workbench::verdict::gap::Gap;
-use crate::workbench::verdict::main_failure::MainFailure;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
@@ -59,7 +59,7 @@ pub(crate) struct UnknownGroup {
 
 impl UnknownGroup {
     fn ends_search(&self) -> bool {
-        self.cause == Some(MainFailure::Failure(&FailureKind::OutsidePeer).to_string())
+        self.cause == Some(of_failure(&FailureKind::OutsidePeer))
     }
 
     /// Returns a gap if a bug is a likely cause, so that the valid seeds do not make up for these.
@@ -228,7 +228,7 @@ fn cause(results: &Results) -> String {
     match results.main_reason() {
         Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
             Some(FailureKind::Limit(name)) => format!("{LIMIT}{name}"),
-            kind => kind.map(|kind| MainFailure::Failure(kind).to_string()).unwrap_or_default(),
+            kind => kind.map(of_failure).unwrap_or_default(),
         },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
         Some(Reason::Unread(kind)) => format!("no final {kind}"),

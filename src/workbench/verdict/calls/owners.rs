@@ -73,9 +73,7 @@ pub(super) fn origins(world: &World, headers: &[BodyHeader], pairs: &[Pair]) -> 
 /// Sets the positions and the operations of the messages, and returns the turns of each node.
 fn read_events(world: &World, headers: &[BodyHeader], all: &mut [Origin]) -> BTreeMap<usize, Vec<Turn>> {
     let entries = world.journal().entries();
-    let client_of = |operation: usize| {
-        world.clients().get(&world.history().get(operation)?.process).copied().map(Address::Client)
-    };
+    let client_of = |operation: usize| world.client_of(world.history().get(operation)?);
     let (mut running, mut by_msg_id) = (BTreeMap::new(), BTreeMap::new());
     let mut turns = BTreeMap::<_, Vec<Turn>>::new();
 

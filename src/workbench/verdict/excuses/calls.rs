@@ -11,7 +11,6 @@ use crate::workbench::checker::Interval;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::verdict::calls::body::{content, field};
 use crate::workbench::verdict::calls::{CallIndex, LazyIndex};
-use crate::workbench::verdict::silence;
 use crate::workbench::world::{EndedRequest, RequestEnd, World};
 
 /// The range of the timeout of a call. The journal does not show when a call times out.
@@ -195,7 +194,7 @@ pub(super) fn is_contending(world: &World, index: LazyIndex<'_>, first: &EndedRe
     let refused =
         calls.filter(|call| index.response(call.index()).is_some_and(|response| index.is_error(response)));
     let (of_hung, of_others): (Vec<_>, Vec<_>) = refused.partition(|call| {
-        index.operation(call.index()).is_none_or(|of| silence::has_timed_out(&world.history()[of.operation]))
+        index.operation(call.index()).is_none_or(|of| world.history()[of.operation].has_timed_out())
     });
     // A request that waits for a lock repeats one attempt in vain.
     let by_type = world.requests_by_type();

@@ -4,6 +4,7 @@
 
 mod calls;
 mod faults;
+mod machine;
 mod operations;
 mod reach;
 mod roles;
@@ -14,15 +15,14 @@ use std::collections::BTreeMap;
 use self::calls::{FailedCalls, has_calls, is_contending, is_wrong_code};
 use self::faults::FaultTimes;
 pub(super) use self::faults::{active_times, reaction_time, recovery_time};
-pub(super) use self::operations::{Faults, OperationExcuses};
+pub(super) use self::machine::{excuse, stall_during, wait_since};
+pub(super) use self::operations::excuses_of_operations;
 pub(super) use self::roles::can_have_followers;
 use self::roles::{Roles, may_refer_to_leader};
 use super::calls::{CallIndex, LazyIndex};
-use super::silence;
 use super::spans::Spans;
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
-use crate::workbench::checker::Interval;
 use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::workload::{by_name, properties};
 use crate::workbench::world::{EndedRequest, World};
@@ -106,7 +106,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
         {
             Cause::Slow
         } else if *is_starved
-            || may_be_of_machine(world, interval)
+            || excuse(world, interval.invoked, interval.completed).is_some()
             || (code.is_none() && !is_recorded && world.has_calls_to_services())
         {
             Cause::Machine
@@ -179,11 +179,4 @@ fn has_socket_calls(world: &World) -> bool {
 /// Whether the journal has all messages up to this time.
 fn is_recorded(world: &World, at: Instant) -> bool {
     world.journal().is_complete() || world.journal().entries().last().is_some_and(|last| at < last.sent)
-}
-
-/// Whether a stall of the machine or virtual time can have kept a correct node from responding.
-fn may_be_of_machine(world: &World, request: Interval) -> bool {
-    world.waits().stall_during(request.invoked, request.completed).is_some()
-        || silence::excuse(world, request.invoked).is_some()
-        || silence::thread_excuse(world).is_some()
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::errors::shortened;
+use super::errors::{quote, shortened, times};
 use super::{Judgement, evidence};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::client_order::Ties;
@@ -80,23 +80,24 @@ impl Judgement {
 
 /// Returns a sentence for each of the most frequent errors.
 fn describe_errors<'a>(file: impl Iterator<Item = &'a Invocation>, names: &Names) -> Vec<String> {
-    let mut groups = BTreeMap::new();
-    let mut total = 0;
-    for (invocation, text) in file.filter_map(|invocation| Some((invocation, recorded_error(invocation)?))) {
-        total += 1;
+    let mut errors: Vec<_> =
+        file.filter_map(|invocation| Some((invocation, recorded_error(invocation)?))).collect();
+    errors.sort_by_key(|(invocation, _)| invocation.interval.completed);
+    let mut groups = BTreeMap::<_, Group<'_>>::new();
+    for &(invocation, text) in &errors {
         let key = group_key(invocation, text);
         if groups.len() < GROUPS_MAX || groups.contains_key(&key) {
-            groups.entry(key).or_insert_with(|| Group::new(invocation, text)).add(invocation, text);
+            groups.entry(key).or_default().push((invocation, text));
         }
     }
 
     let mut groups: Vec<_> = groups.into_values().collect();
-    groups.sort_by_key(|group| (Reverse(group.count), group.first.interval.completed));
+    groups.sort_by_key(|group| (Reverse(group.len()), group[0].0.interval.completed));
     groups.truncate(LISTED_MAX);
 
-    let others = total - groups.iter().map(|group| group.count).sum::<usize>();
+    let others = errors.len() - groups.iter().map(Vec::len).sum::<usize>();
     let others = (others > 0).then(|| format!("… and {}", counted(others, "other recorded error")));
-    groups.iter().map(|group| group.describe(names)).chain(others).collect()
+    groups.iter().map(|group| describe(group, names)).chain(others).collect()
 }
 
 /// Returns the code and the words of an error. An error that is a list or map has no words, so its whole text counts.
@@ -106,41 +107,20 @@ fn group_key(invocation: &Invocation, text: &str) -> (Option<i64>, String) {
     (code, if words.is_empty() { shortened(text) } else { words })
 }
 
-/// Errors that differ only in their values.
-struct Group<'a> {
-    count: usize,
-    kinds: BTreeSet<&'static str>,
-    /// The operation with the first error.
-    first: &'a Invocation,
-    /// The text of the first error.
-    text: &'a str,
-    has_other_texts: bool,
-}
+/// Errors that differ only in their values, each with its operation. The earliest is the first.
+type Group<'a> = Vec<(&'a Invocation, &'a str)>;
 
-impl<'a> Group<'a> {
-    const fn new(first: &'a Invocation, text: &'a str) -> Self {
-        Self { count: 0, kinds: BTreeSet::new(), first, text, has_other_texts: false }
-    }
-
-    fn add(&mut self, invocation: &'a Invocation, text: &'a str) {
-        self.count += 1;
-        self.kinds.insert(invocation.operation.f);
-        self.has_other_texts |= text != self.text;
-        if invocation.interval.completed < self.first.interval.completed {
-            (self.first, self.text) = (invocation, text);
-        }
-    }
-
-    fn describe(&self, names: &Names) -> String {
-        let times = if self.count == 1 { "once".to_owned() } else { counted(self.count, "time") };
-        let similar = if self.has_other_texts { " and similar" } else { "" };
-        format!(
-            "recorded error for {}, {times}: \"{}\"{similar}; first at {}",
-            list(&self.kinds),
-            printable(&shortened(self.text)),
-            names.completion(self.first)
-        )
-    }
+fn describe(group: &Group<'_>, names: &Names) -> String {
+    let (first, text) = group[0];
+    let kinds: BTreeSet<_> = group.iter().map(|(invocation, _)| invocation.operation.f).collect();
+    let quote = quote(text, group.iter().any(|&(_, other)| other != text));
+    format!(
+        "recorded error for {}, {}: {}; first at {}",
+        list(&kinds),
+        times(group.len()),
+        printable(&quote),
+        names.completion(first)
+    )
 }
 
 #[cfg(test)]

@@ -5,8 +5,7 @@
 
 use std::collections::HashMap;
 
-use super::violation::Violation;
-use super::{Observed, REQUESTS_MIN, at_node, of_all_or_one_node};
+use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
 use crate::time::Duration;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
@@ -37,22 +36,17 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
 
     let all_commits = || commits.values().flatten();
     if all_commits().count() >= REQUESTS_MIN && !all_commits().any(|commit| commit.is_acknowledged) {
-        return Some(Violation::new(
-            "commits are not stored: no commit_offsets succeeded",
-            &[all_commits()
-                .map(|commit| commit.poll)
-                .min_by_key(|poll| (poll.interval.invoked, poll.process))?],
-            history,
-        ));
+        let first = all_commits()
+            .map(|commit| commit.poll)
+            .min_by_key(|poll| (poll.interval.invoked, poll.process))?;
+        return Some(test.violation("commits are not stored: no commit_offsets succeeded", &[first]));
     }
     let failed: Vec<_> =
         history.iter().filter(|assign| assign.operation.f == "assign" && assign.answer().is_none()).collect();
     if listed.is_empty() && failed.len() >= REQUESTS_MIN {
-        return Some(Violation::new(
-            "commits are not listed: no list_committed_offsets succeeded",
-            &failed[..1],
-            history,
-        ));
+        return Some(
+            test.violation("commits are not listed: no list_committed_offsets succeeded", &failed[..1]),
+        );
     }
 
     ignored(&listed, &commits, test)
@@ -142,24 +136,20 @@ fn after_commits<'a>(
 fn violation(
     sentence: &str,
     (Listed { key, offset, assign }, commit): (&Listed<'_>, &Commit<'_>),
-    Observed { history, names, .. }: Observed<'_>,
+    test: Observed<'_>,
 ) -> Violation {
     let sentence = format!(
         "{sentence}; {} acknowledged a commit of offset {} of key {key}, and {} listed {}",
-        names.place(commit.poll.answered()),
+        test.names.place(commit.poll.answered()),
         commit.offset,
-        names.place(assign.answered()),
+        test.names.place(assign.answered()),
         offset.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}")),
     );
-    Violation::new(sentence, &[commit.poll, assign], history)
+    test.violation(sentence, &[commit.poll, assign])
 }
 
 /// Describes a listed offset that is above all commits. It can be higher by one: Apache Kafka lists the next offset to read.
-fn invented(
-    listed: &Listed<'_>,
-    commits: &Commits<'_>,
-    Observed { history, names, .. }: Observed<'_>,
-) -> Option<Violation> {
+fn invented(listed: &Listed<'_>, commits: &Commits<'_>, test: Observed<'_>) -> Option<Violation> {
     let Listed { key, offset, assign } = listed;
     let begun = commits
         .get(key.as_str())?
@@ -170,9 +160,9 @@ fn invented(
 
     let sentence = format!(
         "an offset is listed without a commit: {} listed offset {offset} of key {key}, whose highest commit was {highest}",
-        names.place(assign.answered()),
+        test.names.place(assign.answered()),
     );
-    Some(Violation::new(sentence, &[assign], history))
+    Some(test.violation(sentence, &[assign]))
 }
 
 fn commits(history: &[Invocation]) -> Commits<'_> {

@@ -6,10 +6,9 @@
 mod commits;
 #[cfg(test)]
 mod tests;
-mod violation;
 mod writes;
 
-use self::violation::Violation;
+use super::Reason;
 use super::spans::Spans;
 use crate::time::Instant;
 use crate::workbench::checker::requirement::{Requirement, Requirements};
@@ -19,6 +18,14 @@ use crate::workbench::world::World;
 
 /// Minimum requests that have to fail, or to miss a commit. Fewer can do so by chance.
 const REQUESTS_MIN: usize = 10;
+
+/// How a test fails a requirement.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Violation {
+    pub(crate) sentence: String,
+    /// The operations that show it, as indices into the history.
+    pub(crate) operations: Vec<usize>,
+}
 
 /// Returns the first violation among all `cases`, or else among those of one node. Other nodes must not outvote that one.
 ///
@@ -58,6 +65,12 @@ impl Observed<'_> {
         requirements.iter().find_map(|requirement| Some((requirement, self.judge(requirement)?)))
     }
 
+    fn violation(self, sentence: impl Into<String>, examples: &[&Invocation]) -> Violation {
+        let index =
+            |&example: &&Invocation| self.history.iter().position(|other| std::ptr::eq(other, example));
+        Violation { sentence: sentence.into(), operations: examples.iter().filter_map(index).collect() }
+    }
+
     fn judge(self, requirement: Requirement) -> Option<Violation> {
         match requirement {
             Requirement::StoresWrites => writes::not_stored(self),
@@ -70,14 +83,13 @@ impl Observed<'_> {
 /// Returns the first requirement of its settings that a test fails, and why.
 ///
 /// `is_isolated` is whether the nodes sent each other no message. Then no fault has hindered one.
-pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(Requirement, Violation)> {
+pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<Reason> {
     let faults = spans(if is_isolated { &[] } else { world.faults() });
-    Observed { history: world.history(), names, faults: &faults, is_drawn: true }
-        .unmet(world.settings().search.requirements)
+    let test = Observed { history: world.history(), names, faults: &faults, is_drawn: true };
+    test.unmet(world.settings().search.requirements).map(|(requirement, why)| Reason::Unmet(requirement, why))
 }
 
 /// Returns why the test of a task fails a requirement. Such a test has enough keys and requests for stricter rules.
-#[cfg(unix)]
 pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
     let faults = spans(world.faults());
     let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };

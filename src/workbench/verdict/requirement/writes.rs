@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::violation::Violation;
-use super::{Observed, REQUESTS_MIN, at_node, of_all_or_one_node};
+use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
 use crate::time::Duration;
 use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::verdict::observed::reads_from;
 use crate::workbench::verdict::spans::Spans;
 
 /// Minimum keys that have to miss a write. Many reads of one key can have a single cause.
@@ -47,11 +47,9 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
         let first = all_writes()
             .map(|write| write.transaction)
             .min_by_key(|first| (first.interval.invoked, first.process))?;
-        return Some(Violation::new(
-            "writes are not stored: no transaction with a write succeeded",
-            &[first],
-            test.history,
-        ));
+        return Some(
+            test.violation("writes are not stored: no transaction with a write succeeded", &[first]),
+        );
     }
 
     let reads =
@@ -82,7 +80,8 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
 
 pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
-    let directions = directions(test.history, &writes);
+    let nodes = reads_from(test.history).map(|(writer, reader)| (writer.node, reader.node));
+    let directions: HashSet<_> = nodes.filter(|(writer, reader)| writer != reader).collect();
 
     // A node that has missed one write of a key can take a later write for an older one.
     let reads = final_reads(test.history, &writes, |writes, read| {
@@ -118,19 +117,6 @@ fn writes(history: &[Invocation]) -> Writes<'_> {
         }
     }
     writes
-}
-
-/// Returns each node that wrote a value, with each other node that read it.
-fn directions(history: &[Invocation], writes: &Writes<'_>) -> HashSet<(usize, usize)> {
-    let mut directions = HashSet::new();
-    for transaction in history {
-        for (key, value) in transaction.answer().into_iter().flat_map(|result| micro_ops(result, "r")) {
-            let shown = writes.get(&key).into_iter().flatten().filter(|write| Some(write.value) == value);
-            directions.extend(shown.map(|write| (write.transaction.node, transaction.node)));
-        }
-    }
-    directions.retain(|(writer, reader)| writer != reader);
-    directions
 }
 
 /// Returns the final reads for which `expected` selects one of the writes of their key.
@@ -174,7 +160,7 @@ impl FinalRead<'_> {
     }
 
     fn violation(&self, sentence: String, test: Observed<'_>) -> Violation {
-        Violation::new(sentence, &[self.last.transaction, self.transaction], test.history)
+        test.violation(sentence, &[self.last.transaction, self.transaction])
     }
 
     fn describe(&self, Observed { names, .. }: Observed<'_>) -> String {

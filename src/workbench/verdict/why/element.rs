@@ -159,9 +159,8 @@ impl<'a> Search<'a> {
         let Self { evidence, node, .. } = *self;
         let fault = &evidence.world.faults()[last.fault.filter(|_| last.is_lost())?];
         let tries = incoming.iter().filter(|entry| entry.src == last.src).count();
-        // A kill can have ended the retries, and a full journal lacks the later ones.
-        let may_have_more = evidence.last_kill(last.src, last.sent, Instant::END).is_some()
-            || !evidence.world.journal().is_complete();
+        // A kill can have ended the retries.
+        let may_have_more = evidence.last_kill(last.src, last.sent, Instant::END).is_some();
         if tries < 2 || fault.fault != Fault::Partition || may_have_more {
             return None;
         }

@@ -102,7 +102,7 @@ impl<'a> Evidence<'a> {
         from: Instant,
         to: Instant,
     ) -> impl DoubleEndedIterator<Item = &'a Entry> + use<'a> {
-        self.sent(from, to).iter().filter(|entry| !entry.src.is_client() && !entry.dest.is_client())
+        self.sent(from, to).iter().filter(|entry| entry.is_between_servers())
     }
 
     /// The requests of clients and nodes that were sent in a span of time.
@@ -122,8 +122,8 @@ impl<'a> Evidence<'a> {
 
     /// The request of an operation, and when it arrived. A poll has further requests for its commit.
     pub(super) fn request(&self, index: usize) -> Option<(&Call<'a>, Instant)> {
-        let Invocation { process, operation, interval, .. } = self.operation(index)?;
-        let client = Address::Client(*self.world.clients().get(process)?);
+        let invocation @ Invocation { process, operation, interval, .. } = self.operation(index)?;
+        let client = self.world.client_of(invocation)?;
         let calls = self.calls(interval.invoked, interval.completed);
         let mut own = calls.iter().filter(|call| call.request.src == client);
 

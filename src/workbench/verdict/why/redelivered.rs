@@ -147,7 +147,7 @@ impl Redelivery<'_> {
     fn can_affect(&self, world: &World, operation: &Invocation) -> bool {
         let node = Address::Node(operation.node);
         let is_forward = |entry: &Entry| {
-            (entry.src == node || Some(entry.src) == client(world, operation))
+            (entry.src == node || Some(entry.src) == world.client_of(operation))
                 && entry.dest != node
                 && !entry.dest.is_client()
         };
@@ -204,7 +204,7 @@ fn write_requests<'a>(world: &'a World, calls: &CallIndex) -> BTreeMap<String, V
     let mut requests = BTreeMap::<_, Vec<_>>::new();
     for (index, write) in world.history().iter().enumerate() {
         let is_request = |entry: &&Entry| {
-            Some(entry.src) == client(world, write) && calls.header(entry.index()).kind == write.operation.f
+            Some(entry.src) == world.client_of(write) && calls.header(entry.index()).kind == write.operation.f
         };
         if WRITES.iter().any(|(kind, _)| *kind == write.operation.f)
             && let Some(request) =
@@ -267,10 +267,6 @@ impl<'a, 'i> Traffic<'a, 'i> {
             // Nodes can also pair their messages by a field of their own.
             .or_else(|| find(self.links.get(&(message.dest, message.src))?, REACTION_MAX, &is_receiver))
     }
-}
-
-fn client(world: &World, operation: &Invocation) -> Option<Address> {
-    world.clients().get(&operation.process).copied().map(Address::Client)
 }
 
 fn sent(world: &World, from: Instant, to: Instant) -> &[Entry] {

@@ -1,20 +1,27 @@
-//! Combines the gaps of several tests of one program: those of a task, a grade, a search or its shards.
+//! Adds up the tests of one program: those of a command, a task, a grade, a search or its shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::Results;
+use super::decision::Decision;
 use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
 use super::observed::{Observations, handled_effect, handled_effects};
+use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// What one test or several have shown. The serialized fields are those of `explore --summary`, where older files lack some.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Combined {
+pub(crate) struct Tally {
+    /// The worst verdict of a run. A search has none here, because it allows some unknown seeds.
+    #[serde(skip)]
+    pub(crate) worst: Option<Verdict>,
+    #[serde(flatten)]
+    pub(crate) gaps: Gaps,
     /// The number of injected faults of each kind.
     pub(crate) faults: BTreeMap<String, usize>,
     /// For each effect, the number of tests that have not shown it.
@@ -35,23 +42,37 @@ pub(crate) struct Handling {
     failed: Vec<(String, usize, Option<i64>)>,
 }
 
-impl Combined {
-    pub(crate) fn of_test(world: &World, results: &Results, plan: &Plan) -> Self {
-        let mut faults = BTreeMap::new();
-        add_counts(&mut faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
+impl Tally {
+    /// Returns the faults and the effects of a test.
+    pub(crate) fn shown_by(world: &World, results: &Results, plan: &Plan) -> Self {
+        let mut tally = Self::default();
         let Observations { observed, missing, .. } = Observations::of(world.history(), world.workload());
-        Self {
-            faults,
-            unobserved: missing.iter().chain(&results.unhandled).map(|effect| (effect.clone(), 1)).collect(),
-            // A reduced plan has only what its failure needs.
-            observed: (!plan.may_be_reduced())
-                .then(|| observed.into_iter().chain(handled_effects(world)).collect()),
-            handling: Handling::default(),
-        }
+        add_counts(&mut tally.faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
+        tally.unobserved.extend(missing.iter().chain(&results.unhandled).map(|effect| (effect.clone(), 1)));
+        // A reduced plan has only what its failure needs.
+        tally.observed =
+            (!plan.may_be_reduced()).then(|| observed.into_iter().chain(handled_effects(world)).collect());
+        tally
     }
 
-    /// Adds further tests.
-    pub(crate) fn add(&mut self, other: Self) {
+    /// Adds a run. It makes up for no other one.
+    pub(crate) fn add(&mut self, verdict: Verdict, gaps: impl IntoIterator<Item = Gap>) {
+        self.worst = self.worst.max(Some(verdict));
+        self.gaps.extend(gaps);
+    }
+
+    /// Adds a further seed of one task. A lack stays a gap only if each seed has it.
+    pub(crate) fn add_seed(&mut self, verdict: Verdict, gaps: &Gaps, seed: u64) {
+        let is_first = self.worst.is_none();
+        self.gaps.retain(|gap| gap.needs_one_test() || gaps.contains(gap));
+        let added = gaps.iter().filter(|gap| is_first || gap.needs_one_test());
+        self.add(verdict, added.map(|gap| gap.in_seed(seed, None)));
+    }
+
+    /// Adds further tests, and replaces the gaps that they can disprove.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.worst = self.worst.max(other.worst);
+        self.gaps.extend(other.gaps);
         add_counts(&mut self.faults, other.faults);
         add_counts(&mut self.unobserved, other.unobserved);
         let Handling { handled, failed } = other.handling;
@@ -60,41 +81,26 @@ impl Combined {
             let handled = handled.iter().map(|(kind, _)| handled_effect(kind));
             self.observed.get_or_insert_default().extend(observed.into_iter().chain(handled));
         }
-    }
 
-    /// Replaces the gaps that a further test can disprove. `self` has to cover all tests so far.
-    pub(crate) fn update(&self, gaps: &mut Gaps) {
-        let injected: Gaps = Fault::EVERY
-            .iter()
-            .copied()
-            .filter(|&fault| self.has_injected(fault))
-            .map(Gap::of_missed_fault)
-            .collect();
-        gaps.retain(|gap| match gap.kind() {
-            GapKind::Unobserved => self.observed.is_none(),
-            _ => !injected.contains(gap),
-        });
+        let injected = Fault::EVERY.iter().copied().filter(|&fault| self.has_injected(fault));
+        let injected: Gaps = injected.map(Gap::of_missed_fault).collect();
+        self.gaps.retain(|gap| !injected.contains(gap));
         if let Some(observed) = &self.observed {
             let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
-            gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
+            self.gaps.retain(|gap| gap.kind() != GapKind::Unobserved);
+            self.gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
         }
+    }
+
+    /// Returns the outcome. Without a run, it is unknown.
+    pub(crate) fn decide(&self) -> Decision {
+        Decision::of(self.worst.unwrap_or(Verdict::Unknown), self.gaps.iter())
     }
 
     /// Whether a test had this kind of fault. A power loss is also a kill.
     pub(crate) fn has_injected(&self, kind: Fault) -> bool {
         let counts = |fault: &&Fault| **fault == kind || (kind == Fault::Kill && fault.kills());
         Fault::EVERY.iter().filter(counts).any(|fault| self.faults.contains_key(fault.name()))
-    }
-}
-
-impl Gaps {
-    /// Combines the gaps of a task so far with those of its next test.
-    ///
-    /// A gap stays only if each test has it, unless it is something that a node did.
-    pub(crate) fn add_test(&mut self, test: &Self, seed: u64, is_first: bool) {
-        self.retain(|gap| gap.needs_one_test() || test.contains(gap));
-        let added = test.iter().filter(|gap| is_first || gap.needs_one_test());
-        self.extend(added.map(|gap| gap.in_seed(seed, None)));
     }
 }
 
@@ -116,13 +122,11 @@ mod tests {
     use super::*;
 
     fn gaps_after(tests: &[serde_json::Value], first: &[Gap]) -> Vec<String> {
-        let (mut combined, mut gaps) = (Combined::default(), Gaps::default());
-        gaps.extend(first.iter().cloned());
+        let mut tally = Tally { gaps: first.iter().cloned().collect(), ..Tally::default() };
         for test in tests {
-            combined.add(serde_json::from_value(test.clone()).unwrap());
-            combined.update(&mut gaps);
+            tally.merge(serde_json::from_value(test.clone()).unwrap());
         }
-        gaps.iter().map(Gap::to_string).collect()
+        tally.gaps.sentences()
     }
 
     #[test]
