@@ -198,10 +198,14 @@ impl<'a> Excerpt<'a> {
         Frame::new(path, number).filter(|_| self.line.starts_with("SyntaxError") && !is_of_library(path))
     }
 
+    /// If `logging` cannot format a message, it prints the frames of its caller below the error.
     fn python_frames(self) -> impl Iterator<Item = Frame<'a>> {
-        let trace =
-            (0..self.before.len()).rev().take_while(move |&index| self.before[index].starts_with(' '));
-        trace.filter_map(move |index| python_frame(self.before[index], self.before.get(index + 1).copied()))
+        let below = self.after.strip_prefix(&["Call stack:"]).unwrap_or_default();
+        let callers = below.split(|line| is_plain(line)).next().unwrap_or_default();
+        [self.before, callers].into_iter().flat_map(|lines| {
+            let trace = (0..lines.len()).rev().take_while(|&index| lines[index].starts_with(' '));
+            trace.filter_map(|index| python_frame(lines[index], lines.get(index + 1).copied()))
+        })
     }
 
     /// The text of an error can have several lines, so its frames need not follow at once.
