@@ -110,6 +110,23 @@ pub(super) fn why(evidence: &Evidence<'_>, operation: usize) -> Option<Why> {
     Some(Why::new(sentence, &stale.messages(), &[operation]))
 }
 
+/// Finds a read during a wrong operation of a key that nodes write only to another service.
+pub(super) fn other_service(evidence: &Evidence<'_>, operation: usize) -> Option<Why> {
+    let (call, _) = evidence.request(operation)?;
+    let own = evidence.exchanges().iter().filter(|read| read.request.src == call.request.dest);
+    let reads = own.filter(|read| read.effect == Effect::Read && call.encloses(read.request));
+    reads.take(READS_MAX).find_map(|read| {
+        let mut writes =
+            evidence.exchanges().iter().filter(|write| write.is_change() && write.key == read.key);
+        let (first, Entry { src, dest, .. }) = (writes.next()?.request, read.request);
+        let sentence =
+            format!("{src} read key {} from {dest}, but nodes wrote it only to {}", read.key, first.dest);
+        let why = Why::new(sentence, &[read.request, read.response, first], &[operation]);
+        (first.dest != *dest && writes.all(|write| write.request.dest == first.dest))
+            .then(|| why.with_remedy("each service has its own keys: write and read a key at one service"))
+    })
+}
+
 /// The last write to the key of a read that the service acknowledged before this read.
 ///
 /// `seq-kv` can apply a request to an old state that it does not change. So a compare-and-set from a value to itself is no
