@@ -134,7 +134,7 @@ impl Workload for Bank {
         // A node that ignores or forgets transfers keeps the total.
         if results.verdict == Verdict::Valid {
             reads.retain(|(index, _)| history[*index].is_final);
-            let transfers: Vec<_> = history.iter().filter_map(as_transfer).collect();
+            let transfers: Vec<_> = history.iter().enumerate().filter_map(as_transfer).collect();
             results.wrong = object::check_final_balances(BALANCE, &transfers, &reads).wrong;
             if !results.wrong.is_empty() {
                 results.verdict = Verdict::Invalid;
@@ -156,7 +156,7 @@ fn accounts_of((_, balances): &Balances, history: &[Invocation]) -> Accounts {
     let mut names: BTreeSet<_> = balances.iter().map(|(account, _)| account.clone()).collect();
     let reads = history.iter().filter(|invocation| invocation.operation.f == READ.request);
     if reads.filter_map(Invocation::answer).all(|result| matches!(result, Data::Map(_))) {
-        let mut transfers = history.iter().filter_map(as_transfer).peekable();
+        let mut transfers = history.iter().enumerate().filter_map(as_transfer).peekable();
         // Without a transfer, no account becomes empty.
         if transfers.peek().is_none() {
             return Accounts::Named(names);
@@ -184,9 +184,10 @@ fn sources(initial: &InitialState, first: &Balances, place: &str) -> String {
 }
 
 /// Converts an operation if it is a transfer.
-fn as_transfer(invocation: &Invocation) -> Option<Transfer> {
+fn as_transfer((operation, invocation): (usize, &Invocation)) -> Option<Transfer> {
     let value = &invocation.operation.value;
     Some(Transfer {
+        operation,
         from: account_name(value.get("from")?),
         to: account_name(value.get("to")?),
         amount: value.get("amount")?.as_int()?,

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::contract::{Detail, Finding, Headline, UnknownCause};
 use crate::workbench::checker::Verdict;
-use crate::workbench::checker::object::ObjectResults;
+use crate::workbench::checker::object::{Fit, ObjectResults};
+use crate::workbench::checker::question::{Mark, Missed, Question};
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 
@@ -61,6 +62,29 @@ impl Finding for ObjectResults {
             .flat_map(|wrong| [Some(wrong.operation), wrong.enqueue.and_then(enqueue)]);
         let mut seen = BTreeSet::new();
         all.flatten().filter(|&index| seen.insert(index)).collect()
+    }
+
+    fn first_witnesses(&self, _: &[Invocation]) -> Vec<usize> {
+        let Some(wrong) = self.wrong.listed.first() else { return Vec::new() };
+        [wrong.operation].into_iter().chain(wrong.suspects.iter().map(|suspect| suspect.operation)).collect()
+    }
+
+    fn questions(&self, history: &[Invocation]) -> Vec<Question> {
+        let Some(wrong) = self.wrong.listed.first() else { return Vec::new() };
+        let questions = wrong.suspects.iter().filter_map(|suspect| {
+            let (write, read) = (suspect.operation, wrong.operation);
+            let [from, to, amount] =
+                ["from", "to", "amount"].map(|name| history[write].operation.value.get(name));
+            let (name, mark) =
+                (format!("the transfer of {} from {} to {}", amount?, from?, to?), Mark::of(to?, amount?));
+            Some(match suspect.fit? {
+                Fit::Doubled => Question::Doubled { write, what: (name, mark), read },
+                Fit::Lost => {
+                    Question::Missed(Missed { is_unique: false, ..Missed::new(write, name, mark, read) })
+                }
+            })
+        });
+        questions.collect()
     }
 
     fn details(&self) -> Vec<Detail> {

@@ -67,6 +67,67 @@ on_echo = on_generate = on_any";
 }
 
 #[test]
+fn a_key_of_another_service_is_named() {
+    let code = "
+async def on_add(request):
+    await Kv('seq-kv').write('sum', request['body']['delta'])
+    node.reply(request, {'type': 'add_ok'})
+async def on_read(request):
+    node.reply(request, {'type': 'read_ok', 'value': await kv.read('sum', 0)})";
+    let Some(root) = &with_handlers(code) else { return };
+    let output =
+        run_in(root, "test -w g-counter --sim --seed 1 --node-count 1 --time-limit 2 --bin ./node.py", 1);
+    let why = r#"why: n0 read key "sum" from lin-kv, but nodes wrote it only to seq-kv"#;
+    assert_in_order(&output, &[why, "help: each service has its own keys"]);
+}
+
+#[test]
+fn a_wrong_call_of_logging_has_its_line() {
+    let code = "
+import logging
+def on_echo(request):
+    logging.warning('echo from', request['src'])
+    node.reply(request, {'type': 'echo_ok', 'echo': request['body']['echo']})";
+    let Some(root) = &with_handlers(code) else { return };
+    let output = run_in(root, "test -w echo --sim --seed 1 --node-count 1 --time-limit 1 --bin ./node.py", 0);
+    assert_in_order(&output, &["exception: ", "TypeError", "node.py:", "`logging.warning('echo from'"]);
+}
+
+#[test]
+fn a_wrong_balance_leads_to_its_transfer() {
+    let code = "
+balances = {str(account): 10 for account in range(8)}
+async def on_any(request):
+    body = request['body']
+    if node.id == 'n1':
+        return node.reply(request, await node.call('n0', body))
+    if body['type'] == 'read':
+        return node.reply(request, {'type': 'read_ok', 'balances': balances})
+    balances[str(body['from'])] -= body['amount']
+    balances[str(body['to'])] += body['amount']
+    node.reply(request, {'type': 'transfer_ok'})
+on_read = on_transfer = on_any";
+    let Some(root) = &with_handlers(code) else { return };
+    let operations =
+        [(1, 0, 5, 1), (2, 4, 3, 2), (3, 0, 3, 2), (4, 6, 7, 2)].map(|(second, from, to, amount)| {
+            let value = json!({"from": from, "to": to, "amount": amount});
+            json!({"at": format!("{second}s"), "worker": 1, "f": "transfer", "value": value})
+        });
+    let faults = ["duplicate 1 10ms at 2.5s for 1s"];
+    let plan =
+        json!({"workload": "bank", "nodes": 2, "workers": 2, "faults": faults, "operations": operations});
+    fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+
+    let output = run_in(root, "test --sim --plan plan.json --bin ./node.py", 1);
+    assert_in_order(
+        &output,
+        &["wrong-balance", "why: ", "arrived twice", "messages of operation 2", "n1 -> n0 transfer"],
+    );
+    assert!(!output.contains("messages of operation 3"), "{output}");
+    assert_eq!(results(&root.join("store/latest"))["moment"]["operation"], 2);
+}
+
+#[test]
 fn a_cause_hides_no_call() {
     let code = "
 async def on_add(request):
