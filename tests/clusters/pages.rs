@@ -90,7 +90,13 @@ fn the_grades_and_the_reports_of_submissions_link_each_other() {
         ));
     }
 
-    fs::copy(store.folder.join("grades.html"), store.folder.join("index.html")).unwrap();
+    fs::create_dir_all(root.join("late/zoe")).unwrap();
+    fs::write(root.join("late/zoe/node.sh"), "exit 1").unwrap();
+    run_in(&root, "grade suite.toml --submissions late --unconfined --seeds 1 --bin sh -- node.sh", 1);
+    let index = store.check(&format!("{CHECKS}await checkLayout(); checkGradeList();"));
+
+    let (_, oldest) = index.rsplit_once("<li><a href=\"").unwrap();
+    fs::copy(store.folder.join(oldest.split_once('"').unwrap().0), store.folder.join("index.html")).unwrap();
     store.check(&format!("{CHECKS}await checkLayout(); await checkGrades({names:?});"));
 }
 

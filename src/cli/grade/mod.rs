@@ -33,7 +33,7 @@ use crate::cli::print::terminal::{
     NO_VERDICT, exit_status, invalid, print, print_error, print_note, print_styled,
 };
 use crate::cli::print::text::Text;
-use crate::cli::store::{Store, clean};
+use crate::cli::store::{Store, add_grade, clean};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::confinement;
 use crate::workbench::grade::csv::{Dialect, csv};
@@ -249,8 +249,8 @@ fn grade_in_order<'a>(
 fn write_files(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {
     let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
     let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
-    let write_page =
-        |_| fs::write(args.page(), page(table, &args.output.store.path)).map_err(with_path(&args.page()));
+    let store = &args.output.store.path;
+    let write_page = |_| add_grade(store, &page(table, store));
 
     let written = [args.csv.as_deref().map(write_csv), args.submissions.as_ref().map(write_page)];
     written.into_iter().flatten().collect()

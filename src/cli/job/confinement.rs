@@ -14,6 +14,7 @@ use crate::args::whole_number;
 use crate::cli::print::terminal::invalid;
 use crate::cli::store::SUBMISSIONS;
 use crate::workbench::driver::confinement::{self, Confinement, Limits, Network, Permissions};
+use crate::workbench::report::grade_pages::dated_pages;
 use crate::workbench::report::html::GRADES_PAGE;
 use crate::workbench::text::flag::{ALLOW_READ, HOSTS, ISOLATE, Role};
 use crate::workbench::text::format::with_path;
@@ -153,7 +154,11 @@ fn reports(store: &Path, class: &Path) -> Vec<PathBuf> {
     // A store that contains the class is a folder with other files too. The folder of the reports can be a link.
     let has_class =
         class.canonicalize().is_ok_and(|class| root.canonicalize().is_ok_and(|root| class.starts_with(root)));
-    vec![all.into(), if has_class { root.join(GRADES_PAGE) } else { root.into() }]
+    if has_class {
+        [all.into(), root.join(GRADES_PAGE)].into_iter().chain(dated_pages(root)).collect()
+    } else {
+        vec![all.into(), root.into()]
+    }
 }
 
 fn variable_name(name: &str) -> Result<String, &'static str> {

@@ -34,7 +34,8 @@ pub(crate) struct CleanArgs {
 }
 
 const KEPT: &str = "These always stay: the newest failure, running tests, targets of links such as `latest`, \
-the failures in grades.html, reports in which you added or edited a file, and everything that messenger did not write.";
+the pages of grades, the failures of each submission in the last 10 grades that it failed, \
+reports in which you added or edited a file, and everything that messenger did not write.";
 
 /// Ends a command: removes the reports of earlier ones above `limit`, except `used`, and updates the list of tests.
 ///

@@ -180,7 +180,11 @@ pub(super) fn after_time(report: &Path) -> Option<String> {
 
 /// Returns the present time as the name of a report has it. These texts sort by their times.
 pub(super) fn report_time() -> String {
-    humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(['-', ':', 'Z'], "")
+    time_in_name(SystemTime::now())
+}
+
+pub(super) fn time_in_name(time: SystemTime) -> String {
+    humantime::format_rfc3339_millis(time).to_string().replace(['-', ':', 'Z'], "")
 }
 
 /// Replaces a file in one step, so that it is complete whenever the process is killed.

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::contents::{entries, is_folder};
+use crate::workbench::report::grade_pages::is_dated_name;
 use crate::workbench::report::temporary::is_marked;
 use crate::workbench::text::format::with_path;
 
@@ -37,7 +38,8 @@ fn is_temporary(entry: &DirEntry) -> bool {
     if kind.is_dir() {
         return is_marked(&entry.path());
     }
-    let mut numbers =
-        FILES.iter().filter_map(|(before, after)| name.strip_prefix(before)?.strip_suffix(after));
-    kind.is_file() && numbers.any(is_number)
+    let of_grade = name.strip_suffix(".part").and_then(|name| name.rsplit_once('.'));
+    let of_grade = of_grade.filter(|(page, _)| is_dated_name(page)).map(|(_, number)| number);
+    let numbers = FILES.iter().filter_map(|(before, after)| name.strip_prefix(before)?.strip_suffix(after));
+    kind.is_file() && numbers.chain(of_grade).any(is_number)
 }

@@ -12,3 +12,4 @@ mod leftovers;
 pub(super) mod size;
 
 pub(super) use self::folder::{FIRST_RUN, SUBMISSIONS, Store, StoreArgs, replace_file};
+pub(super) use self::grades::add_grade;

@@ -35,6 +35,7 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
             (head("Grades", STYLE))
             body {
                 main.grades {
+                    nav { a #list-link href="index.html" { "All grades" } }
                     h1 { "Grades" }
                     p { (printable(table.about.trim_end())) }
                     p.note {
@@ -141,13 +142,13 @@ fn report_link(graded: &Graded<'_>, store: &Path) -> Option<String> {
     Some(url_path(path))
 }
 
-/// Returns the links in the cells of a page whose tasks did not pass.
+/// Returns the links to reports in the cells of a page whose tasks did not pass, row by row.
 #[cfg(feature = "cli")]
 pub(crate) fn failure_links(page: &str) -> impl Iterator<Item = &str> {
     page.split(r#"<td class=""#).skip(1).filter_map(|cell| {
         let (word, rest) = cell.split_once('"')?;
         let (link, _) = rest.strip_prefix(r#"><a href=""#)?.split_once('"')?;
-        (word != "pass").then_some(link)
+        (word != "pass" && !link.starts_with('#')).then_some(link)
     })
 }
 

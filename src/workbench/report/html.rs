@@ -10,7 +10,7 @@ use crate::time::Duration;
 use crate::workbench::text::format::{brief, millis, printable, printable_with_tabs};
 use crate::workbench::workload::Picture;
 
-/// The page of a store with the grades of a class.
+/// The page of a store with the latest grade of a class.
 pub(crate) const GRADES_PAGE: &str = "grades.html";
 
 const STYLE: &str = include_str!("assets/page.css");

@@ -1,4 +1,4 @@
-//! `store/index.html`: the list of all tests in a store.
+//! `store/index.html`: the list of all tests and grades in a store.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,6 +9,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::files::check_own_page;
 use super::filter::{filtered, tags};
+use super::grade_pages::{dated_pages, read_page, submission_count};
 use super::header::verdict_label;
 use super::html::{GRADES_PAGE, grades_link, head};
 use super::outcome::{Outcome, RESULTS, Status};
@@ -58,7 +59,7 @@ pub fn write_index(store: &Path) -> io::Result<()> {
     let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
 
     // Replace the page atomically, so that a browser never loads an incomplete page.
-    let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file(), submission.as_deref());
+    let page = page(store, &rows, unlisted, submission.as_deref());
     temporary::replace(&index, &page.into_string()).map_err(with_path(&index))
 }
 
@@ -139,9 +140,9 @@ fn settings(outcome: &Outcome) -> String {
 }
 
 /// `submission` is the name of the submission whose store this is.
-fn page(rows: &[Markup], unlisted: usize, has_grades: bool, submission: Option<&str>) -> Markup {
+fn page(store: &Path, rows: &[Markup], unlisted: usize, submission: Option<&str>) -> Markup {
     let title = submission.map_or_else(|| "Tests".to_owned(), |name| format!("Tests of {name}"));
-    let grades = if has_grades { Some("") } else { submission.map(|_| "../../") };
+    let grades = if store.join(GRADES_PAGE).is_file() { Some("") } else { submission.map(|_| "../../") };
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -150,6 +151,7 @@ fn page(rows: &[Markup], unlisted: usize, has_grades: bool, submission: Option<&
                 main.runs {
                     @if let Some(folder) = grades { nav { (grades_link(folder)) } }
                     h1 { (printable(&title)) }
+                    (grade_list(store))
                     (filtered(&table(rows), rows.len(), "test", "kafka failed seed 2"))
                     @if unlisted > 0 {
                         p.note { "Up to " (thousands(unlisted)) " older tests are not listed." }
@@ -158,6 +160,22 @@ fn page(rows: &[Markup], unlisted: usize, has_grades: bool, submission: Option<&
             }
         }
         "\n"
+    }
+}
+
+/// Returns a link to each grade of a class, or nothing if the store has none.
+fn grade_list(store: &Path) -> Markup {
+    let item = |path: &Path| {
+        let name = path.file_name()?.to_str()?;
+        let submissions = counted(submission_count(&read_page(path)?), "submission");
+        Some(html! { li { a href=(name) { (date_and_time(name)) } ": " (submissions) } })
+    };
+    let items: Vec<_> = dated_pages(store).iter().filter_map(|path| item(path)).collect();
+    html! {
+        @if !items.is_empty() {
+            h3 { "Grades, the newest first" }
+            ul #grade-list { @for item in &items { (item) } }
+        }
     }
 }
 

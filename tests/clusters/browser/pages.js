@@ -128,6 +128,12 @@ const checkFilterAddress = () => {
   return new Promise((resolve) => addEventListener("message", resolve));
 };
 
+// A late submission was graded after a class of two.
+const checkGradeList = () => {
+  const items = [...$("grade-list").children].map((item) => item.textContent).join();
+  check(/^[-\d :]+ UTC: 1 submission,[-\d :]+ UTC: 2 submissions$/.test(items), items);
+};
+
 // The second of the two submissions has failed.
 const checkGrades = async (names) => {
   check(shownRows().join() === names.join() && $("count").textContent === "2 submissions", shownRows());

@@ -127,6 +127,50 @@ fn the_failures_of_a_grade_stay_and_its_removed_passes_are_marked() {
     assert!(links.iter().flatten().all(|link| root.join("store").join(link.replace("%20", " ")).exists()));
 }
 
+/// Returns the names of the dated pages of grades, the oldest first.
+fn dated_pages(store: &Path) -> Vec<String> {
+    let names = fs::read_dir(store).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let mut pages: Vec<_> = names.filter(|name| name.starts_with("grades-")).collect();
+    pages.sort();
+    pages
+}
+
+#[test]
+fn each_grade_keeps_its_page_and_each_submission_its_last_ten_failed_grades() {
+    let root = folder("several-grades");
+    let store = root.join("store");
+    let read = |name: &str| fs::read_to_string(store.join(name)).unwrap();
+    for submission in ["class/ann", "class/bob", "late/zoe"] {
+        fs::create_dir_all(root.join(submission)).unwrap();
+        fs::write(root.join(submission).join("node.sh"), "exit 1").unwrap();
+    }
+    let task = |name| format!("[[task]]\nname = '{name}'\nabout = ''\ntest = '-w echo --node-count 1'\n");
+    fs::write(root.join("suite.toml"), format!("about = ''\n{}{}", task("a"), task("b"))).unwrap();
+    let grade = |flags: &str| {
+        run_in(&root, &format!("grade suite.toml {flags} --unconfined --seeds 1 --bin sh -- node.sh"), 1);
+    };
+
+    grade("--submissions class");
+    let of_class = read("grades.html");
+    // Version 0.2.0 writes only `grades.html`.
+    fs::remove_file(store.join(&dated_pages(&store)[0])).unwrap();
+    for _ in 0..11 {
+        grade("--submissions late --task a");
+    }
+    fs::write(store.join("grades-20260101T000000.000.html.7.part"), "").unwrap();
+    let output = run_in(&root, "clean", 0);
+    assert!(output.starts_with("removed 1 report,") && output.contains("kept 14 reports"), "{output}");
+
+    let pages = dated_pages(&store);
+    assert_eq!(pages.len(), 12, "{pages:?}");
+    assert_eq!([read(&pages[0]), read(&pages[11])], [of_class, read("grades.html")]);
+    let index = read("index.html");
+    for (number, page) in pages.iter().enumerate() {
+        assert_eq!(read(page).contains("(report removed)"), number == 1, "{page}");
+        assert!(index.contains(&format!("href=\"{page}\"")), "{page}");
+    }
+}
+
 #[test]
 fn a_running_test_stays() {
     let root = folder("running");

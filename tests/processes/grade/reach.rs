@@ -239,6 +239,17 @@ fn a_link_of_a_submission_does_not_open_a_solution() {
 }
 
 #[test]
+fn an_earlier_grade_is_hidden_in_a_store_that_contains_the_class() {
+    let page = "grades-20260101T000000.000.html";
+    let start = format!(
+        "open('../../suite.toml')\nwith contextlib.suppress(PermissionError): open('../../{page}'); sys.exit(1)"
+    );
+    let Some(root) = class(TEST, &[("a", &start)]) else { return };
+    fs::write(root.join(page), "").unwrap();
+    assert_passed(&grade(&root, "--store . --allow-read .")[0]);
+}
+
+#[test]
 fn a_store_in_the_folder_of_a_submission_is_refused() {
     let Some(root) = class(TEST, &[("a", "")]) else { return };
     let folder = root.join("class/a");
