@@ -102,6 +102,25 @@ fn the_grades_and_the_reports_of_submissions_link_each_other() {
 
 #[test]
 #[ignore = "slow"]
+fn the_page_of_a_benchmark_describes_its_chart_and_its_means() {
+    let root = folder("bench-captions");
+    let Some(latest) = page(&root.join("store/latest")) else { return };
+    for (flags, caption, means) in [
+        ("--rate 100,1000", "Solid: median.", 0),
+        ("--rate 100 --node-count 2", "The chart has one load.", 2),
+    ] {
+        run_in(&root, &format!("bench -w echo --time-limit 0.05 --rounds 1 --timeout 60 {flags}"), 0);
+        latest.check(&format!(
+            "{CHECKS}has(document.querySelector('figcaption').textContent, '{caption}');
+            const titles = [...document.querySelectorAll('h3')].map((title) => title.textContent);
+            check(titles.filter((title) => title.includes('means over the rounds')).length === {means}, titles);
+            await checkLayout();"
+        ));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_charts_and_the_tables_of_a_report_fit_a_phone() {
     let root = folder("phone-pages");
     let Some(latest) = page(&root.join("store/latest")) else { return };

@@ -153,7 +153,10 @@ pub(super) fn node_tables(program: &ProgramFigures) -> Vec<(&'static str, Vec<Ro
         |cluster| time_if_known(cluster.nodes.iter().map(|node| node.cpu_us_per_operation).sum()),
         |node| time_if_known(node.cpu_us_per_operation),
     );
-    vec![("messages between nodes per operation, by sender", messages), ("CPU time per operation", cpu)]
+    vec![
+        ("messages between nodes per operation, by sender (means over the rounds)", messages),
+        ("CPU time per operation (means over the rounds; CPU/operation is a median)", cpu),
+    ]
 }
 
 fn clusters(program: &ProgramFigures) -> impl Iterator<Item = (&LoadFigures, &ClusterFigures)> {

@@ -12,7 +12,8 @@ use crate::workbench::text::chart::{AXES, COLOURS, PICTURE_WIDTH, Scale, float, 
 use crate::workbench::text::format::rounded;
 use crate::workbench::text::svg::{Anchor, FAINT, LINE, Svg, WHITE};
 
-pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver or the machine was the limit, so the node may be faster. A ring marks a load that stayed below its rate, at the rate that it reached. Both axes are logarithmic.";
+const HOLLOW: &str = "At a hollow point the driver or the machine was the limit, so the node may be faster.";
+const RING: &str = "A ring marks a load that stayed below its rate, at the rate that it reached.";
 
 const LEFT: usize = 132;
 const RIGHT: usize = 772;
@@ -36,6 +37,24 @@ pub(super) fn draw(programs: &[ProgramFigures]) -> String {
         axes.draw_curve(&mut svg, &loads, Curve::Tail, colour);
     }
     svg.finish()
+}
+
+/// Returns the sentences that explain the marks in the chart. A single load has points, but no lines.
+pub(super) fn caption(programs: &[ProgramFigures]) -> String {
+    let loads = || programs.iter().flat_map(plotted);
+    let curves = if programs.iter().any(|program| plotted(program).len() > 1) {
+        "Solid: median. Dashed: p99."
+    } else if loads().any(|figures| Curve::Tail.latency(figures).is_some()) {
+        "The chart has one load. Lower point: median. Upper point: p99."
+    } else {
+        "The chart has one load. A point is the median; p99 needs 100 responses."
+    };
+
+    let mut sentences = vec![curves];
+    sentences.extend(loads().any(|figures| figures.driver_limited).then_some(HOLLOW));
+    sentences.extend(loads().any(|figures| figures.below_rate).then_some(RING));
+    sentences.push("Both axes are logarithmic.");
+    sentences.join(" ")
 }
 
 /// Formats a rate for the axis: `100`, `10k`, `1M`.

@@ -80,7 +80,7 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
                     li { span.swatch style={ "background: " (colour) } {} (printable(&program.program)) }
                 }
             }
-            figcaption { (chart::CAPTION) }
+            figcaption { (chart::caption(programs)) }
         }
 
         @for (number, program) in programs.iter().enumerate() {

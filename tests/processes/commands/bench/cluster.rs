@@ -48,9 +48,12 @@ fn raft_elects_a_leader_and_its_figures_are_printed_for_each_node() {
     assert_eq!(status, Some(0), "{stdout}{stderr}");
 
     let words = stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    for expected in
-        ["lin-kv on 3 nodes", "operations/s", "by sender: load all n0 n1 n2", "operation: load all n0 n1 n2"]
-    {
+    for expected in [
+        "lin-kv on 3 nodes",
+        "operations/s",
+        "by sender (means over the rounds): load all n0 n1 n2",
+        "operation (means over the rounds; CPU/operation is a median): load all n0 n1 n2",
+    ] {
         assert!(words.contains(expected), "{expected}: {stdout}");
     }
     assert!(bench.read("index.html").contains("<th>n2</th>"));
