@@ -175,6 +175,11 @@ fn event_list() -> Markup {
                 }
                 button #events-related autocomplete="off" type="button" aria-pressed="false" { "only selection" }
             }
+            div #events-notice .note {
+                span #events-in-view {}
+                " "
+                button #events-nearest type="button" hidden="" {}
+            }
             div #events-list tabindex="0" role="listbox" aria-label="events" {
                 div #events-space { div #events-rows {} }
             }

@@ -76,6 +76,7 @@ const showEventRows = () => {
   $("events-rows").replaceChildren(...listedEvents.slice(top, top + visibleRows() + 1).map((event) => eventRow(event, pattern)));
   if ($("event-" + selected.event)) eventList.setAttribute("aria-activedescendant", "event-" + selected.event);
   else eventList.removeAttribute("aria-activedescendant");
+  showEventsInView();
 };
 
 const sizeEventList = () => {
@@ -91,6 +92,26 @@ const scrollToRow = (row) => {
 // Returns the first row at or after a time.
 /** @param {number} at */
 const rowAt = (at) => lowerBound(listedEvents, at, (event) => events.times[event]);
+
+// Returns the listed event that is nearest to a view without any. It is undefined if the list is empty.
+const nearestEvent = () => {
+  const row = rowAt(view.from), [before, after] = [listedEvents[row - 1], listedEvents[row]];
+  return after === undefined || view.from - events.times[before] <= events.times[after] - view.to ? before : after;
+};
+
+// Says how many rows are in view, and which times the list shows if it has other rows.
+const showEventsInView = () => {
+  const count = rowAt(view.to + 1) - rowAt(view.from), isFiltered = view.find.trim() || view.node || view.kind || view.only;
+  const times = listedEvents.slice(shown.top, shown.top + Math.ceil(eventList.clientHeight / rowHeight())).map((event) => events.times[event]);
+  const found = isFiltered ? thousands(count) + (count === 1 ? " match" : " matches") : counted(count, "event");
+  const span = times.every(isInView) ? "" : "; the list shows " + [...new Set([seconds(times[0]), seconds(times.at(-1))])].join(" to ");
+  $("events-in-view").replaceChildren(...withWholeTimes(found + " in view" + span));
+
+  const isElsewhere = !count && listedEvents.length > 0;
+  $("events-notice").classList.toggle("info", isElsewhere);
+  $("events-nearest").hidden = !isElsewhere;
+  if (isElsewhere) $("events-nearest").textContent = "nearest: " + seconds(events.times[nearestEvent()]);
+};
 
 // Anchors the list at the selection if that is in view, or else at the start of a view that has moved.
 /** @param {boolean} hasMoved */

@@ -141,6 +141,11 @@ on("timeline-out", "click", () => zoom(2));
 on("timeline-all", "click", showAll);
 on("timeline-lanes", "click", () => changeView({ tall: !view.tall }));
 on("events-related", "click", () => changeView({ only: view.only ? "" : view.selection }));
+on("events-nearest", "click", () => {
+  selectRow(nearestEvent(), true);
+  // The button disappears.
+  eventList.focus({ preventScroll: true });
+});
 on("timeline-previous", "click", () => turnPage(-1));
 on("timeline-next", "click", () => turnPage(1));
 for (const [name, id] of CONTROLS) {

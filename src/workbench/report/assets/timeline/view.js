@@ -100,5 +100,6 @@ const changeView = (changes, isStep = false) => {
 const moveTimeline = (span) => {
   view = { ...view, ...span, at: "" };
   draw();
+  showEventsInView();
   writeAddress(false);
 };
