@@ -21,3 +21,32 @@ const checkNotice = async () => {
   set("events-find", "no such text");
   check(notice().trim() === "0 matches in view", notice());
 };
+
+const checkLabels = async () => {
+  const pen = /** @type {HTMLCanvasElement} */ ($("timeline-canvas")).getContext("2d"), drawn = [];
+  pen.fillText = (text) => drawn.push(text);
+  const both = ["kill n3", "kill n4", "cut from n0,n1"];
+  for (const [span, labels] of Object.entries({
+    "from=15&to=20": both, "from=15&to=15.001": both, "from=0&to=10.1": ["kill n3", "kill n4"], "from=0&to=40": [...both, "kill n1"],
+  })) {
+    drawn.length = 0;
+    await visit(span);
+    for (const label of labels) check(drawn.includes(label), label + " is missing in " + span);
+  }
+};
+
+const checkFaultRows = async () => {
+  const faults = document.querySelectorAll(".of-Faults tbody tr");
+  check(faults[2].querySelector("a").hash === "#from=33.900000&to=35.100000", faults[2].innerHTML);
+  for (const target of [faults[2].querySelector("a"), faults[2].lastElementChild]) {
+    await visit("from=1&to=2&node=n1");
+    target.scrollIntoView();
+    click(target);
+    await pause(50);
+    check(location.hash === "#from=33.900000&to=35.100000&node=n1", location.hash);
+    check($("timeline-canvas").getBoundingClientRect().top >= 0, "the timeline is hidden");
+  }
+  history.back();
+  await navigation();
+  has(location.hash, "#from=1.000000&");
+};

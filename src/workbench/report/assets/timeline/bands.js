@@ -22,22 +22,25 @@ const sidesOf = (fault) => {
   });
 };
 
-// Faults that overlap have their labels in different lanes.
+// Each node of a fault has a label. Faults of the network that overlap have their labels in different lanes.
 /** @param {Fault} fault @param {number} number */
 const bandsOf = (fault, number) => {
-  const nodes = fault.nodes.length ? fault.nodes : [...data.nodes.keys()];
-  return nodes.map((node, index) =>
-    ({ lane: nodeLanes[node], colour: colours.fail, text: index === number % nodes.length ? faultText(fault) : "" }));
+  /** @param {number} node @param {string} text */
+  const band = (node, text) => ({ lane: nodeLanes[node], colour: colours.fail, text });
+  if (!fault.nodes.length) return data.nodes.map((_, node) => band(node, node === number % data.nodes.length ? faultText(fault) : ""));
+  return fault.nodes.map((node) => band(node, fault.nodes.length > 1 ? fault.kind + " " + data.nodes[node] : faultText(fault)));
 };
 
+// The label of a node's fault gets its place first, and can be wider than its band.
 const drawFaults = () => {
-  faultsInView().forEach((fault, number) => {
+  faultsInView().sort((a, b) => Math.sign(b.nodes.length) - Math.sign(a.nodes.length)).forEach((fault, number) => {
     const left = Math.max(x(fault.from), LABEL), right = Math.min(x(fault.to ?? last), width);
     for (const { lane, colour, text } of fault.cuts.length ? sidesOf(fault) : bandsOf(fault, number)) {
       fill(colour, fault.kind === "kill" ? 0.35 : 0.14, left, lane.top, Math.max(right - left, 1), lane.height);
-      if (!text || right - left <= 50 || lane.height < TEXT_HEIGHT) continue;
+      if (!text || (!fault.nodes.length && right - left <= 50) || lane.height < TEXT_HEIGHT) continue;
       const y = middle(lane) + (stateKeys.size ? STRIP_HEIGHT / 3 : 0);
-      labels.push({ text: cut(text, Math.floor((right - left) / 6.5)), left: left + 3, y, colour, hasBackground: true });
+      const length = Math.max(Math.floor((right - left) / 6.5), fault.nodes.length && (fault.kind + " " + lane.name + "…").length);
+      labels.push({ text: cut(text, length), left: left + 3, right, y, colour, hasBackground: true });
     }
   });
 };

@@ -40,8 +40,8 @@ const stroke = (...points) => {
   pen.stroke();
 };
 
-// Labels are drawn last. A callout has a frame and stands beside its item, or else in a row nearby. Another label is left out
-// if its place is taken.
+// Labels are drawn last. A callout has a frame and stands beside its item, or else in a row nearby. The label of a band moves
+// along it to a free place. Another label is left out if its place is taken.
 /** @type {Box[]} */
 let callouts = [];
 /** @type {Box[]} */
@@ -77,6 +77,18 @@ const placesOfCallout = ({ text, left, right, y }, taken) => {
   return [...beside, ...nearby].filter((box) => box.left >= LABEL && box.right <= width && box.y > AXIS && box.y < height - 7);
 };
 
+// Returns the possible places of a label, the best first. Only the label of a band has a right edge.
+/** @param {Box} label @param {Box[]} taken */
+const placesOfLabel = ({ text, left, right, y }, taken) => {
+  const length = pen.measureText(text).width + 4, starts = [left];
+  if (right !== undefined) {
+    const edges = taken.filter((other) => Math.abs(other.y - y) <= TEXT_HEIGHT).map((other) => other.right + 4);
+    starts.push(...edges.filter((edge) => edge > left && edge + length <= right).sort((a, b) => a - b));
+    if (right - left < length) starts.push(right - length);
+  }
+  return starts.map((start) => ({ left: start, right: start + length, y })).filter((box) => box.left >= LABEL && box.right <= width + 4);
+};
+
 const drawLabels = () => {
   const taken = [...callouts];
   /** @param {Box} box @param {Box[]} others */
@@ -100,10 +112,11 @@ const drawLabels = () => {
     pen.fillText(box.text, box.left + 4, box.y + 1);
   }
 
-  for (const { text, left, y, colour, hasBackground } of labels) {
-    const box = { left, right: left + pen.measureText(text).width + 4, y };
-    if (left < LABEL || box.right > width + 4 || !isFree(box)) continue;
+  for (const label of labels) {
+    const box = placesOfLabel(label, taken).find(isFree);
+    if (!box) continue;
     taken.push(box);
+    const { text, colour, hasBackground } = label, { left, y } = box;
     if (hasBackground) fill(colours.paper, 0.75, left - 2, y - TEXT_HEIGHT / 2, box.right - left, TEXT_HEIGHT);
     pen.fillStyle = colour;
     pen.fillText(text, left, y + 1);

@@ -167,6 +167,22 @@ document.addEventListener("click", (event) => {
   if (isFar) $("timeline-panes").scrollIntoView({ block: "nearest" });
 });
 
+// A row of the table of faults zooms to its fault, and keeps the filters. The rows are in the order of `data.faults`.
+/** @param {HTMLElement} row @param {number} index */
+const linkFault = (row, index) => {
+  const { from, to } = data.faults[index], end = to ?? last, margin = Math.max((end - from) * 0.1, 50000);
+  const span = spanOf(from - margin, end + margin), [heading] = row.children;
+  heading.replaceChildren(link(addressOf({ ...DEFAULT_VIEW, ...span }).slice(1), heading.textContent));
+  row.addEventListener("click", (event) => {
+    // Dragging over a row selects its text.
+    const isLink = /** @type {Element} */ (event.target).matches("a");
+    if (!isPlainClick(event) || !(isLink || getSelection().isCollapsed)) return;
+    event.preventDefault();
+    changeView(span, true);
+    $("timeline-panes").scrollIntoView({ block: "nearest" });
+  });
+};
+
 // A link to a section gets the view when the reader copies it, or opens it in a new tab.
 for (const link of document.querySelectorAll("nav a[href^='#']")) {
   const address = link.getAttribute("href");

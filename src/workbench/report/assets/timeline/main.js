@@ -51,6 +51,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { re
 // Some pictures and sections come after this script.
 document.addEventListener("DOMContentLoaded", () => {
   document.querySelectorAll(".picture").forEach(openPicture);
+  document.querySelector(".of-Faults tbody")?.querySelectorAll("tr").forEach(linkFault);
   // After a reload or Back, the browser restores the position itself.
   const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
   if (navigation?.type === "navigate") scrollToPart();
