@@ -250,7 +250,7 @@ fn cause(line: &Line) -> Markup {
 
 fn wrong_operations(report: &Report<'_>) -> Markup {
     let history = report.world.history();
-    let offending = report.results.offending(history);
+    let offending = report.results.all_offending(history);
     if offending.is_empty() {
         return Markup::default();
     }

@@ -281,6 +281,12 @@ pub trait Finding: fmt::Debug {
         Vec::new()
     }
 
+    /// Indices of wrong operations that the page marks, although the explanations need not name them.
+    #[doc(hidden)]
+    fn further_offending(&self, _: &[Invocation]) -> Vec<usize> {
+        Vec::new()
+    }
+
     /// Questions about causes that the journal can answer, the most severe first.
     fn questions(&self, _: &[Invocation]) -> Vec<Question> {
         Vec::new()

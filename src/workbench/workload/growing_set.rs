@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::contract::{Detail, Finding, Generator, Headline, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
+use crate::time::Instant;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Place, Quantiles, Verdict, set_full, set_ties};
 use crate::workbench::environment::settings::Settings;
@@ -132,6 +133,13 @@ impl Finding for set_full::SetFullResults {
         wrong
     }
 
+    fn further_offending(&self, history: &[Invocation]) -> Vec<usize> {
+        let is_wrong = |invocation: &Invocation| {
+            invocation.is_final && as_read(invocation).is_some_and(|read| lacks_any(&read, &self.all_lost))
+        };
+        (0..history.len()).filter(|&index| is_wrong(&history[index])).collect()
+    }
+
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
         let missed = self
             .lost
@@ -223,6 +231,17 @@ fn read_without(missing: &set_full::Missing, history: &[Invocation]) -> Option<u
     })
 }
 
+/// Whether a read lacks a lost element that was known before its invocation. `lost` is sorted.
+fn lacks_any(read: &set_full::Read<'_>, lost: &[(i64, Instant)]) -> bool {
+    let mut is_missing: Vec<_> = lost.iter().map(|&(_, known)| known < read.interval.invoked).collect();
+    for shown in read.elements {
+        if let Ok(index) = lost.binary_search_by_key(shown, |&(element, _)| element) {
+            is_missing[index] = false;
+        }
+    }
+    is_missing.contains(&true)
+}
+
 fn missing_elements(missing: &[set_full::Missing]) -> Vec<i64> {
     missing.iter().map(|missing| missing.element).collect()
 }
@@ -235,7 +254,6 @@ fn is_complete(results: &set_full::SetFullResults) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::time::Instant;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
     use crate::workbench::history::Record;
@@ -269,5 +287,15 @@ mod tests {
         };
         let history = [invocation("add", Data::Int(7), [0, 10]), invocation("read", Data::Null, [20, 30])];
         assert_eq!(check(&history, &Arc::default()).offending(&history), [1]);
+    }
+
+    #[test]
+    fn a_read_lacks_only_elements_that_were_known_before_it() {
+        let at = Instant::from_micros;
+        let lost = [(7, at(10)), (8, at(20))];
+        let interval = Interval { invoked: at(20), completed: at(30) };
+        let lacks = |elements: &[i64]| lacks_any(&set_full::Read { node: 0, interval, elements }, &lost);
+        assert!(lacks(&[]) && lacks(&[8, 8, 9]));
+        assert!(!lacks(&[7]) && !lacks(&[9, 8, 7]));
     }
 }

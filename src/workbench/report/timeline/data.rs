@@ -51,7 +51,7 @@ pub(super) fn overview(report: &Report<'_>, calls: &[Calls], lanes: &Lanes) -> S
     let faults: Vec<_> = world.faults().iter().map(|window| fault(window, first_node)).collect();
 
     let is_valid = report.results.verdict == Verdict::Valid;
-    let mut offending = if is_valid { Vec::new() } else { report.results.offending(history) };
+    let mut offending = if is_valid { Vec::new() } else { report.results.all_offending(history) };
     offending.retain(|index| *index < OPERATIONS_MAX);
 
     let mut written_once: BTreeSet<_> = history.iter().map(|invocation| invocation.operation.f).collect();
