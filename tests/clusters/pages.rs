@@ -26,7 +26,8 @@ fn store(name: &str) -> Option<Page> {
     let comparison = [json!({"program": "./new"}), json!({"program": "./old"})];
     let results = [
         json!({"verdict": "valid", "seed": 2, "nodes": 3, "program": "./failed-once --seed 20"}),
-        json!({"verdict": "invalid", "seed": 20, "nodes": 2, "program": format!("{LONG}-1/node")}),
+        json!({"verdict": "invalid", "seed": 20, "nodes": 2, "program": format!("{LONG}-1/node"),
+               "finding": "wrong-echo", "lines": [{"kind": "finding", "text": "7 responses <b>differ</b>"}]}),
         json!({"verdict": "unknown", "seed": 12, "nodes": 12, "program": format!("{LONG}-2/node"),
                "explanations": ["no cas succeeded for 1,500 ms. Maelstrom reports this as invalid"]}),
         json!({"verdict": "valid", "seed": 3, "task": "3c", "task_failure": "too slow", "program": "./zoë (c++)"}),

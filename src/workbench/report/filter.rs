@@ -8,7 +8,8 @@ use crate::workbench::text::format::counted;
 /// A table below its filter and the number of its rows.
 ///
 /// Each row of the body has the attribute `data-tags` with its [`tags`]. It can name an element with its details in
-/// `data-details`. `example` is a filter, and `noun` is what a row is.
+/// `data-details`. A cell of the class `pass`, `fail` or `error` is the result of the task in its column's heading.
+/// `example` is a filter, and `noun` is what a row is.
 pub(crate) fn filtered(table: &Markup, rows: usize, noun: &str, example: &'static str) -> Markup {
     // The browser must not restore the text of the field, because the address has it.
     let field = format!(
@@ -20,7 +21,7 @@ pub(crate) fn filtered(table: &Markup, rows: usize, noun: &str, example: &'stati
             span #count .note role="status" data-total=(counted(rows, noun)) { (counted(rows, noun)) }
         }
         div.wide { (table) }
-        (script(include_str!("assets/filter.js")))
+        (script(concat!(include_str!("assets/folded.js"), include_str!("assets/filter.js"))))
     }
 }
 

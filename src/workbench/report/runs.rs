@@ -17,6 +17,7 @@ use super::store::finished_reports;
 use super::temporary;
 use crate::json::text::beginning;
 use crate::workbench::text::format::{counted, printable, rounded, thousands, with_path};
+use crate::workbench::verdict::line::Kind;
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;
@@ -73,6 +74,7 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
     let reason = outcome.explanations.first().filter(|_| outcome.verdict != Status::Valid);
     let gap = outcome.gaps.iter().next().map(ToString::to_string);
     let reason = reason.or(outcome.task_failure.as_ref()).or(gap.as_ref()).map_or("", String::as_str);
+    let headline = outcome.lines.first(Kind::Finding).filter(|headline| !reason.contains(headline));
     let culprit =
         outcome.has_failed_program().then(|| format!("{}: ", beginning(&outcome.program, PROGRAM_MAX)));
     let tags = (!outcome.program.is_empty()).then(|| {
@@ -97,6 +99,12 @@ fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) 
                 @if outcome.reduced { " " span.note { "reduced" } }
             }
             td {
+                @if let Some(name) = &outcome.finding {
+                    div {
+                        strong { (printable(name)) }
+                        @if let Some(headline) = headline { ": " (printable(&beginning(headline, REASON_MAX))) }
+                    }
+                }
                 div { (printable(&culprit.unwrap_or_default())) (printable(&beginning(reason, REASON_MAX))) }
                 span.note { (printable(&settings(outcome))) }
                 @if let Some(page) = original.and_then(link) { " " a.note href=(page) { "original" } }

@@ -21,6 +21,8 @@ const checkEvents = async () => {
   set("events-find", "TICKET <b>3<");
   has($("events-note").textContent, "1 of ");
   has(rows()[0].querySelector("mark").textContent, "ticket <b>3<");
+  set("events-find", "ZOË los");
+  check(rows()[0].querySelector("mark").textContent === "Zoe\u0308 Łoś", rows()[0].innerHTML);
   set("events-find", '"id":5}');
   has(rows().map(rowText).join(), "n0 send generate_ok to c");
   set("events-find", "");

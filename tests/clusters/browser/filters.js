@@ -47,3 +47,17 @@ const checkSearch = () => {
   check(requests("CAS [1").length > 0, "no operation on key 1");
   check(requests("CAS [1").every((text) => text.startsWith("cas [1,")), requests("CAS [1"));
 };
+
+const checkColumns = () => {
+  const column = (search, index) => {
+    set("timeline-find", search);
+    return [...new Set([...$("timeline-list").children].map((row) => row.children[index].textContent))].sort().join();
+  };
+  const client = column("300", 2);
+  for (const [search, index, expected] of [
+    ["n1", 3, "n1"], [client.toUpperCase(), 2, client], ["fail", 5, "fail"], ["300", 0, "300"], ["n11", 3, ""],
+    ["n1 FÁIL cas [", 3, "n1"], ["n1 FÁIL cas [", 5, "fail"], ["n0 n1", 3, ""],
+  ]) {
+    check(column(search, index) === expected, search + " finds " + column(search, index));
+  }
+};

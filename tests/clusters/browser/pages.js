@@ -96,7 +96,8 @@ const checkFilter = (longName) => {
     ["failed", "23457"], ["Failures", "23457"], ["passed", "16"], ["valid", "16"], ["invalid", "27"], ["task failed", "4"],
     ["seed 2", "1"], ["--seed=20", "2"], ["failed seed 2", ""], ["2 nodes", "2"], ["1500 ms", "3"], ['"failed-once"', "1"],
     ["./old", "67"], ["new", "67"], [longName + "-2", "3"], ["ZOË (c++", "4"], ["--task=3c", "4"], ["task 3", "4"],
-    ["task 3b", ""], ["OË", "4"], ["150", "3"], ["", "1234567"],
+    ["task 3b", ""], ["OË", "4"], ["150", "3"], ["zoe", "4"], ["NÉW", "67"], ["wrong-echo", "2"],
+    ["7 responses <b>differ", "2"], ["", "1234567"],
   ]) {
     set("find", filter);
     checkShownTests(expected);
@@ -137,6 +138,18 @@ const checkGradeList = () => {
 // The second of the two submissions has failed.
 const checkGrades = async (names) => {
   check(shownRows().join() === names.join() && $("count").textContent === "2 submissions", shownRows());
+  // In this copy, the second submission has passed the second task.
+  const cell = document.querySelectorAll("tbody tr")[1].children[3];
+  cell.className = "pass";
+  for (const [filter, expected] of Object.entries({
+    "first-long-task failed": [1], "FAILED Fírst": [1], "first-long-task passed": [0], "second-long-task failed": [],
+    "second-long-task passed": [0, 1], "second passed third failed": [1], "passed second failed third": [1],
+    "first second failed": [], "long failed": [1], "first failed number-1": [], "first-long-task": [0, 1], "fourth failed": [],
+  })) {
+    set("find", filter);
+    check(shownRows().join() === expected.map((row) => names[row]).join(), filter + " finds " + shownRows());
+  }
+
   set("find", "passed");
   check(shownRows().join() === names[0] && $("row-1").hidden, shownRows());
 

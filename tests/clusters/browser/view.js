@@ -37,11 +37,13 @@ const checkSameTime = async () => {
 const checkKeys = async () => {
   for (const key of ["ArrowLeft", "ArrowRight", "+", "-", "0", "n", "p"]) {
     await visit("from=34&to=44");
-    for (const id of ["events-find", "timeline-find"]) check(press(id, key), key + " does not reach " + id);
-    check(location.hash === "#from=34.000000&to=44.000000", key + " in a text field led to " + location.hash);
+    for (const id of ["events-find", "timeline-find", "events-node", "events-kind", "timeline-filter"]) {
+      check(press(id, key), key + " does not reach " + id);
+    }
+    check(location.hash === "#from=34.000000&to=44.000000", key + " in a text field or a menu led to " + location.hash);
 
     const addresses = new Set([location.hash]);
-    for (const id of [null, "timeline-canvas", "events-list", "events-node", "timeline-in"]) {
+    for (const id of [null, "timeline-canvas", "events-list", "timeline-in"]) {
       await visit("from=34&to=44");
       press(id, key);
       await pause(300);

@@ -26,6 +26,7 @@ pub(super) const STYLE: &str = include_str!("../assets/timeline.css");
 const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
     "\n//<![CDATA[\n(() => {\n\"use strict\";\n",
     include_str!("../assets/timeline/support.js"),
+    include_str!("../assets/folded.js"),
     include_str!("../assets/timeline/data.js"),
     include_str!("../assets/timeline/events.js"),
     include_str!("../assets/timeline/caused.js"),

@@ -28,7 +28,7 @@ const searchTexts = new Array(events.count);
 const searchText = (event) => {
   if (searchTexts[event] === undefined) {
     const { who, verb, text } = describe(event);
-    searchTexts[event] = who + " " + verb + " " + text;
+    searchTexts[event] = folded(who + " " + verb + " " + text);
   }
   return searchTexts[event];
 };

@@ -61,13 +61,13 @@ const LIST_KEYS = {
   Home: () => stepEvent(-Infinity), End: () => stepEvent(Infinity),
 };
 
-// A text field needs all keys. A table or picture that is too wide needs the arrows to scroll, and a selected text
-// needs them with Shift.
+// A text field and a menu need all keys. A table or picture that is too wide needs the arrows to scroll, and a selected
+// text needs them with Shift.
 /** @param {KeyboardEvent} event */
 const isKeyOfTarget = ({ target, key, shiftKey }) => {
   if (!(target instanceof Element)) return false;
   const wide = target.closest(".wide, .picture");
-  return target.matches("input") || (key.startsWith("Arrow") && (shiftKey || wide?.scrollWidth > wide?.clientWidth));
+  return target.matches("input, select, option") || (key.startsWith("Arrow") && (shiftKey || wide?.scrollWidth > wide?.clientWidth));
 };
 
 document.addEventListener("keydown", (event) => {
