@@ -64,3 +64,17 @@ const checkCount = async (journal) => {
     check($("timeline-note").textContent.startsWith(count.toLocaleString("en") + " message"), count + ": " + $("timeline-note").textContent);
   }
 };
+
+const checkWheel = async () => {
+  const canvas = $("timeline-canvas"), { left, width } = canvas.getBoundingClientRect();
+  const zooms = async (ctrlKey) => {
+    await visit("from=34&to=44");
+    canvas.dispatchEvent(new WheelEvent("wheel", { deltaY: -100, clientX: left + width / 2, ctrlKey }));
+    await pause(300);
+    return +addressed("to") < 44;
+  };
+  check(!await zooms(false) && await zooms(true), "the wheel needs Ctrl");
+  has(detail(), "The wheel zooms with Ctrl, or after a click on the timeline.");
+  canvas.focus();
+  check(await zooms(false), "the wheel does not zoom a timeline with the focus");
+};

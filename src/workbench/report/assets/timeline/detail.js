@@ -4,7 +4,8 @@ const SHEET = 100;
 // Maximum lines of stderr in the details. They are the last ones.
 const STDERR_MAX = 20;
 
-const HELP = "Click an operation or a message, or a row of the events. Drag or arrow keys move, wheel or + and − zoom, 0 shows all.";
+const HELP = "Click an operation or a message, or a row of the events. Drag or arrow keys move, + and − zoom, 0 shows all. "
+  + "The wheel zooms with Ctrl, or after a click on the timeline.";
 
 // Returns a JSON object with a line for each of its fields.
 /** @param {string} json */

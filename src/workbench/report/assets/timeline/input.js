@@ -120,7 +120,7 @@ canvas.addEventListener("pointercancel", () => {
 });
 canvas.addEventListener("wheel", (event) => {
   const isSideways = Math.abs(event.deltaX) > Math.abs(event.deltaY);
-  if (!isSideways && !event.ctrlKey && !event.metaKey && !canvas.matches(":focus")) return;
+  if (!isSideways && !event.ctrlKey && !event.metaKey && document.activeElement !== canvas) return;
   event.preventDefault();
   if (isSideways) pan(event.deltaX / width);
   else zoom(1.0015 ** event.deltaY, timeAt(pointOf(event)[0]));
