@@ -116,7 +116,7 @@ impl Moment {
         let offending = results.offending(history).into_iter().take(OPERATIONS_MAX);
         let mut seen = BTreeSet::new();
         self.operations = [wrong].into_iter().chain(write).chain(explained).chain(offending).collect();
-        self.operations.extend(results.finding.first_witnesses(history).into_iter().take(OPERATIONS_MAX));
+        self.operations.extend(results.finding.suspects());
         self.operations.retain(|&index| index < history.len() && seen.insert(index));
     }
 

@@ -281,6 +281,12 @@ pub trait Finding: fmt::Debug {
         Vec::new()
     }
 
+    /// Indices of operations that can have caused the first anomaly, the most likely first. They need not be wrong.
+    #[doc(hidden)]
+    fn suspects(&self) -> Vec<usize> {
+        Vec::new()
+    }
+
     /// Indices of wrong operations that the page marks, although the explanations need not name them.
     #[doc(hidden)]
     fn further_offending(&self, _: &[Invocation]) -> Vec<usize> {

@@ -64,9 +64,9 @@ impl Finding for ObjectResults {
         all.flatten().filter(|&index| seen.insert(index)).collect()
     }
 
-    fn first_witnesses(&self, _: &[Invocation]) -> Vec<usize> {
-        let Some(wrong) = self.wrong.listed.first() else { return Vec::new() };
-        [wrong.operation].into_iter().chain(wrong.suspects.iter().map(|suspect| suspect.operation)).collect()
+    fn suspects(&self) -> Vec<usize> {
+        let suspects = self.wrong.listed.first().map_or(&[][..], |wrong| &wrong.suspects);
+        suspects.iter().map(|suspect| suspect.operation).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
@@ -79,6 +79,7 @@ impl Finding for ObjectResults {
                 (format!("the transfer of {} from {} to {}", amount?, from?, to?), Mark::of(to?, amount?));
             Some(match suspect.fit? {
                 Fit::Doubled => Question::Doubled { write, what: (name, mark), read },
+                Fit::Denied => Question::Denied { write, mark, read },
                 Fit::Lost => {
                     Question::Missed(Missed { is_unique: false, ..Missed::new(write, name, mark, read) })
                 }

@@ -145,6 +145,7 @@ const checkGrades = async (names) => {
     "first-long-task failed": [1], "FAILED Fírst": [1], "first-long-task passed": [0], "second-long-task failed": [],
     "second-long-task passed": [0, 1], "second passed third failed": [1], "passed second failed third": [1],
     "first second failed": [], "long failed": [1], "first failed number-1": [], "first-long-task": [0, 1], "fourth failed": [],
+    "passed second-long-task failed": [1],
   })) {
     set("find", filter);
     check(shownRows().join() === expected.map((row) => names[row]).join(), filter + " finds " + shownRows());

@@ -108,23 +108,31 @@ async def on_any(request):
     node.reply(request, {'type': 'transfer_ok'})
 on_read = on_transfer = on_any";
     let Some(root) = &with_handlers(code) else { return };
-    let operations =
-        [(1, 0, 5, 1), (2, 4, 3, 2), (3, 0, 3, 2), (4, 6, 7, 2)].map(|(second, from, to, amount)| {
+    let test = |transfers: [(u8, u8, u8); 4]| {
+        let operation = |(second, (from, to, amount))| {
             let value = json!({"from": from, "to": to, "amount": amount});
             json!({"at": format!("{second}s"), "worker": 1, "f": "transfer", "value": value})
-        });
-    let faults = ["duplicate 1 10ms at 2.5s for 1s"];
-    let plan =
-        json!({"workload": "bank", "nodes": 2, "workers": 2, "faults": faults, "operations": operations});
-    fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+        };
+        let operations: Vec<_> = (1..).zip(transfers).map(operation).collect();
+        let faults = ["duplicate 1 10ms at 2.5s for 1s"];
+        let plan =
+            json!({"workload": "bank", "nodes": 2, "workers": 2, "faults": faults, "operations": operations});
+        fs::write(root.join("plan.json"), plan.to_string()).unwrap();
+        run_in(root, "test --sim --plan plan.json --bin ./node.py", 1)
+    };
 
-    let output = run_in(root, "test --sim --plan plan.json --bin ./node.py", 1);
+    let output = test([(0, 5, 1), (4, 3, 2), (0, 3, 2), (6, 7, 2)]);
     assert_in_order(
         &output,
         &["wrong-balance", "why: ", "arrived twice", "messages of operation 2", "n1 -> n0 transfer"],
     );
     assert!(!output.contains("messages of operation 3"), "{output}");
     assert_eq!(results(&root.join("store/latest"))["moment"]["operation"], 2);
+
+    // The loss of the second transfer would give the same balances.
+    let output = test([(0, 5, 1), (3, 0, 2), (0, 3, 2), (6, 7, 2)]);
+    assert_in_order(&output, &["messages of operation 1", "messages of operation 2"]);
+    assert!(!output.contains("why: "), "{output}");
 }
 
 #[test]

@@ -116,7 +116,7 @@ fn operations_of_anomaly(world: &World, results: &Results) -> Option<Vec<usize>>
     let mut operations = vec![wrong];
     let of_cause = results.why.first().map(|why| why.operations.clone());
     let groups = [witnesses].into_iter().chain(pair).chain(of_cause);
-    for other in groups.filter(|group| group.contains(&wrong)).flatten() {
+    for other in groups.filter(|group| group.contains(&wrong)).flatten().chain(results.finding.suspects()) {
         if operations.len() < OPERATIONS_MAX && !operations.contains(&other) {
             operations.push(other);
         }

@@ -96,9 +96,11 @@ document.addEventListener("DOMContentLoaded", () => {
     const ofTasks = parts.filter(({ result, columns }) => result || columns.length);
     if (!ofTasks[0].result) ofTasks.reverse();
     const conditions = parts.filter((part) => !ofTasks.includes(part)).map(({ term }) => conditionOf(term));
-    ofTasks.forEach(({ columns }, index) => {
+    ofTasks.forEach(({ term, columns }, index) => {
       const holds = ofTasks.slice(0, index).findLast(({ result }) => result)?.result;
       if (columns.length) conditions.push((row) => holds?.(columns.map((column) => row.cells[column])) ?? true);
+      // A result without a task is that of the row.
+      else if (!ofTasks[index + 1]?.columns.length) conditions.push(conditionOf(term));
     });
     return conditions;
   };

@@ -110,19 +110,20 @@ pub(super) fn why(evidence: &Evidence<'_>, operation: usize) -> Option<Why> {
     Some(Why::new(sentence, &stale.messages(), &[operation]))
 }
 
-/// Finds a read during a wrong operation of a key that nodes write only to another service.
+/// Finds a read for a wrong operation of a key that nodes write to one service, and read only from another one.
 pub(super) fn other_service(evidence: &Evidence<'_>, operation: usize) -> Option<Why> {
-    let (call, _) = evidence.request(operation)?;
-    let own = evidence.exchanges().iter().filter(|read| read.request.src == call.request.dest);
-    let reads = own.filter(|read| read.effect == Effect::Read && call.encloses(read.request));
-    reads.take(READS_MAX).find_map(|read| {
-        let mut writes =
-            evidence.exchanges().iter().filter(|write| write.is_change() && write.key == read.key);
-        let (first, Entry { src, dest, .. }) = (writes.next()?.request, read.request);
+    let is_own = |call: &&Exchange<'_>| {
+        evidence.index.operation(call.request.index()).is_some_and(|of| of.operation == operation)
+    };
+    evidence.exchanges().iter().filter(is_own).take(READS_MAX).find_map(|read| {
+        let of_key = || evidence.exchanges().iter().filter(|other| other.key == read.key);
+        let (write, Entry { src, dest, .. }) =
+            (of_key().find(|other| other.is_change())?.request, read.request);
+        let service = |other: &Exchange<'_>| if other.effect == Effect::Read { *dest } else { write.dest };
         let sentence =
-            format!("{src} read key {} from {dest}, but nodes wrote it only to {}", read.key, first.dest);
-        let why = Why::new(sentence, &[read.request, read.response, first], &[operation]);
-        (first.dest != *dest && writes.all(|write| write.request.dest == first.dest))
+            format!("{src} read key {} from {dest}, but nodes wrote it only to {}", read.key, write.dest);
+        let why = Why::new(sentence, &[read.request, read.response, write], &[operation]);
+        (write.dest != *dest && of_key().all(|other| other.request.dest == service(other)))
             .then(|| why.with_remedy("each service has its own keys: write and read a key at one service"))
     })
 }
