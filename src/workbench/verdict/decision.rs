@@ -1,6 +1,5 @@
 //! The one way to a pass. Exit statuses, last lines, points, `JUnit` and JSON all follow from a [`Decision`].
 
-use super::gap::Gap;
 use crate::workbench::checker::Verdict;
 
 /// The outcome of one run or of several, from the best to the worst.
@@ -16,13 +15,13 @@ pub(crate) enum Decision {
 
 impl Decision {
     /// Returns the worst effect of a verdict and its gaps.
-    pub(crate) fn of<'a>(verdict: Verdict, gaps: impl IntoIterator<Item = &'a Gap>) -> Self {
+    pub(crate) fn of(verdict: Verdict, gaps: impl IntoIterator<Item = impl Into<Self>>) -> Self {
         let checked = match verdict {
             Verdict::Valid => Self::Passed,
             Verdict::Unknown => Self::Unknown,
             Verdict::Invalid => Self::Failed,
         };
-        gaps.into_iter().map(|gap| gap.kind.row().effect).fold(checked, Self::max)
+        gaps.into_iter().map(Into::into).fold(checked, Self::max)
     }
 
     pub(crate) fn is_pass(self) -> bool {
@@ -42,7 +41,7 @@ impl Decision {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workbench::verdict::gap::Gaps;
+    use crate::workbench::verdict::gap::{Gap, Gaps};
     use crate::workbench::verdict::gap_kind::GapKind;
     use crate::workbench::verdict::tally::Tally;
 

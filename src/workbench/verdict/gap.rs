@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::Deref;
 
+use super::decision::Decision;
 use super::gap_kind::{GapKind, Place, Subject};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
@@ -186,6 +187,12 @@ impl Gap {
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.sentence)
+    }
+}
+
+impl From<&Gap> for Decision {
+    fn from(gap: &Gap) -> Self {
+        gap.kind.row().effect
     }
 }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::note::{Note, Topic};
-use super::why::Why;
+use super::why::reason::Why;
 
 /// A sentence, and what it is for.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]

@@ -13,6 +13,15 @@ use crate::workbench::verdict::calls::body::{content, field};
 use crate::workbench::verdict::calls::{CallIndex, LazyIndex};
 use crate::workbench::world::{EndedRequest, RequestEnd, World};
 
+/// The errors that the data or a conflict can cause.
+pub(super) const DATA_CODES: [ErrorCode; 5] = [
+    ErrorCode::ABORT,
+    ErrorCode::KEY_DOES_NOT_EXIST,
+    ErrorCode::KEY_ALREADY_EXISTS,
+    ErrorCode::PRECONDITION_FAILED,
+    ErrorCode::TXN_CONFLICT,
+];
+
 /// The range of the timeout of a call. The journal does not show when a call times out.
 const TIMEOUT_MIN: Duration = Duration::from_millis(5);
 const TIMEOUT_MAX: Duration = Duration::from_secs(11);

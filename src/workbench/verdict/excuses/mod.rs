@@ -12,7 +12,7 @@ mod roles;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use self::calls::{FailedCalls, has_calls, is_contending, is_wrong_code};
+use self::calls::{DATA_CODES, FailedCalls, has_calls, is_contending, is_wrong_code};
 use self::faults::FaultTimes;
 pub(super) use self::faults::{active_times, reaction_time, recovery_time};
 pub(super) use self::machine::{excuse, stall_during, wait_since};
@@ -22,19 +22,9 @@ use self::roles::{Roles, may_refer_to_leader};
 use super::calls::{CallIndex, LazyIndex};
 use super::spans::Spans;
 use crate::time::Instant;
-use crate::wire::error::ErrorCode;
 use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::workload::{by_name, properties};
 use crate::workbench::world::{EndedRequest, World};
-
-/// The errors that the data or a conflict can cause.
-const DATA_CODES: [ErrorCode; 5] = [
-    ErrorCode::ABORT,
-    ErrorCode::KEY_DOES_NOT_EXIST,
-    ErrorCode::KEY_ALREADY_EXISTS,
-    ErrorCode::PRECONDITION_FAILED,
-    ErrorCode::TXN_CONFLICT,
-];
 
 /// A row of the table.
 #[derive(Clone, Copy, Debug)]

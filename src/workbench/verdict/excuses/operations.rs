@@ -2,8 +2,7 @@
 //!
 //! They never allow a pass, so they are wider than the causes of the table: any request can wait for the first election.
 
-use super::DATA_CODES;
-use super::calls::{FailedCalls, is_wrong_code};
+use super::calls::{DATA_CODES, FailedCalls, is_wrong_code};
 use super::faults::{FaultTimes, recovery_time};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode as Code;
