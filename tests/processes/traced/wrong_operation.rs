@@ -124,9 +124,9 @@ on_read = on_transfer = on_any";
     let output = test([(0, 5, 1), (4, 3, 2), (0, 3, 2), (6, 7, 2)]);
     assert_in_order(
         &output,
-        &["wrong-balance", "why: ", "arrived twice", "messages of operation 2", "n1 -> n0 transfer"],
+        &["wrong-balance", "why: ", "arrived twice", "messages of operation 2", "n1 -> n0 (arrived 2 times)"],
     );
-    assert!(!output.contains("messages of operation 3"), "{output}");
+    assert!(!output.contains("messages of operation 0"), "{output}");
     assert_eq!(results(&root.join("store/latest"))["moment"]["operation"], 2);
 
     // The loss of the second transfer would give the same balances.
