@@ -1,6 +1,6 @@
-# docs/virtual-time.md has the commands for the target `toolbox`.
-FROM rust:1-alpine AS build
-RUN apk add --no-cache musl-dev
+# docs/virtual-time.md has the commands for the target `toolbox`, and .ci/container runs them.
+# The toolbox has a build with glibc, as the tests do. Both of its stages need the same release of Debian.
+FROM rust:1-slim-trixie AS build
 WORKDIR /build
 COPY . .
 RUN cargo build --release --locked && strip target/release/messenger
@@ -25,11 +25,17 @@ LABEL org.opencontainers.image.description="Messenger (MIT) includes inferno (CD
 USER user
 CMD ["bash"]
 
+FROM rust:1-alpine AS build-static
+RUN apk add --no-cache musl-dev
+WORKDIR /build
+COPY . .
+RUN cargo build --release --locked && strip target/release/messenger
+
 # The default target has only the static binary. To add it to the image of your node:
 #   COPY --from=messenger /messenger /usr/local/bin/
 FROM scratch
-COPY --from=build /build/target/release/messenger /messenger
-COPY --from=build /build/LICENSE /LICENSE
+COPY --from=build-static /build/target/release/messenger /messenger
+COPY --from=build-static /build/LICENSE /LICENSE
 LABEL org.opencontainers.image.licenses="MIT AND CDDL-1.0" \
       org.opencontainers.image.description="Includes inferno (CDDL-1.0): https://github.com/jonhoo/inferno"
 ENTRYPOINT ["/messenger"]
