@@ -17,7 +17,7 @@ jobs:
     container:
       # .ci/run installs packages of Debian as root. The counts in perf/instructions.txt depend on the compiler.
       image: rust:1.95-bookworm
-      # Tests kill processes and wait until they are gone, virtual time needs all system calls, and the imitations mount.
+      # Tests kill processes and wait until they are gone, virtual time needs all system calls, and the imitated Mac and Podman mount.
       options: --init --privileged
     steps:
       - uses: actions/checkout@v7
