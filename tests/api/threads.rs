@@ -86,6 +86,27 @@ fn missing_responses_of_a_node_with_a_thread_are_no_failure() {
 }
 
 #[test]
+fn a_thread_does_not_excuse_a_hang_after_its_node_was_killed() {
+    let mut starts = 0;
+    let node = || {
+        starts += 1;
+        if starts > 1 {
+            return waiting_node(false);
+        }
+        let mut remote = None;
+        handler_fn(move |request, cx| {
+            remote.replace(cx.remote());
+            cx.reply(request, "echo_ok").field("echo", request.string("echo")?).send()
+        })
+    };
+    let planned_faults = vec!["kill n0 at 1s for 1s".parse().unwrap()];
+    let results =
+        simulate(&Echo, Settings { nodes: 1, planned_faults, ..Settings::default() }, node).unwrap();
+    assert_eq!(results.verdict, Verdict::Invalid, "{:?}", results.explain());
+    assert_eq!(results.silent.len(), 1);
+}
+
+#[test]
 fn values_that_a_thread_has_not_sent_yet_are_not_lost() {
     let verdict = |(has_remote, faults): (bool, Vec<Fault>)| {
         let node = || {

@@ -1,6 +1,6 @@
 //! Finds the reasons for the verdict among the results of a test.
 
-use super::excuses::wait_since;
+use super::excuses::{thread_delay, wait_since};
 use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
@@ -98,7 +98,7 @@ impl Results {
     /// Adds the reason that no node has accepted a write, unless virtual time can be the cause.
     fn judge_last_writes(&mut self, world: &World, reasons: &mut Vec<Reason>) {
         let Some(first) = world.refused_writes().first() else { return };
-        if let Some(excuse) = wait_since(world, first.interval.invoked) {
+        if let Some(excuse) = wait_since(world, first.interval.invoked).or_else(|| thread_delay(world)) {
             self.excuse.get_or_insert(excuse);
         } else {
             self.stuck.extend(faults::refused_writes(world, self.has_served));

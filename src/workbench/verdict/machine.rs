@@ -1,7 +1,7 @@
 //! Turns a failure into an unknown verdict if the machine can be its cause.
 
 use super::counts::count_operations;
-use super::excuses::{excuse, stall_during, wait_since};
+use super::excuses::{excuse, stall_during, thread_delay, wait_since};
 use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::{Reason, Results};
@@ -9,7 +9,6 @@ use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::history::Invocation;
-use crate::workbench::world::waits::RealTimeCause;
 use crate::workbench::world::{World, is_served};
 
 /// The time before its failure in which a stuck node can have an excuse, if it has responded to `init`.
@@ -34,7 +33,7 @@ impl Results {
         let mut finals = history.iter().filter(|invocation| invocation.is_final && !self.unread.is_empty());
         let of_finals = || finals.find_map(|invocation| stall_of_failure(world, invocation));
         self.excuse = of_counts.or(self.excuse.take()).or_else(of_finals);
-        self.excuse_late_recovery(world)
+        self.excuse_by_thread(world) || self.excuse_late_values(world)
     }
 
     /// Adds its excuse to the failure of a stuck node, or else its waits.
@@ -73,22 +72,24 @@ impl Results {
         (stats.verdict != Verdict::Invalid).then_some(stall)
     }
 
-    /// Returns whether the only anomalies are missing values, and a stall or another thread has delayed the recovery.
-    fn excuse_late_recovery(&mut self, world: &World) -> bool {
+    /// Blames no node for a late recovery if a thread can have delayed it. Returns whether that explains the anomalies.
+    fn excuse_by_thread(&mut self, world: &World) -> bool {
+        let Some(delay) = thread_delay(world) else { return false };
+        let lacks_values = self.lacks_values(world);
+        if lacks_values || !self.stuck.is_empty() {
+            self.stuck.clear();
+            self.excuse = Some(delay);
+        }
+        // A node can also lack values because it has not persisted them.
+        lacks_values && !world.faults().iter().any(|window| window.fault.kills())
+    }
+
+    /// Returns whether the only anomalies are missing values, and a stall has delayed the recovery.
+    fn excuse_late_values(&mut self, world: &World) -> bool {
         let finals = world.history().iter().filter(|invocation| invocation.is_final);
         let read = finals.map(|invocation| invocation.interval.completed).max();
         let stall = read.and_then(|read| stall_during(world, world.started() + world.run_time(), read));
-        let wait = world.waits().real_time.as_ref();
-        let has_thread = wait.is_some_and(|wait| matches!(wait.cause, RealTimeCause::Remote));
-        let delay = if has_thread { wait_since(world, Instant::START) } else { stall };
-
-        let lacks_values = delay.is_some() && self.lacks_values(world);
-        let is_late = has_thread && !std::mem::take(&mut self.stuck).is_empty();
-        if lacks_values || is_late {
-            self.excuse = delay;
-        }
-        // A simulated node can also lack values because it has not persisted them.
-        lacks_values && !(has_thread && world.faults().iter().any(|window| window.fault.kills()))
+        stall.filter(|_| self.lacks_values(world)).map(|stall| self.excuse = Some(stall)).is_some()
     }
 
     /// Makes an invalid test unknown if its nodes have read a file of an earlier test. The gap keeps a search from passing.

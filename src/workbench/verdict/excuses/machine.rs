@@ -12,24 +12,32 @@ pub(in crate::workbench::verdict) fn excuse(world: &World, from: Instant, to: In
     wait_since(world, from).or_else(|| stall_during(world, from, to))
 }
 
-/// Describes a wait during which virtual time has passed. Another thread can delay a simulated node at any time.
+/// Describes a wait since this time, during which virtual time has passed.
 pub(in crate::workbench::verdict) fn wait_since(world: &World, since: Instant) -> Option<String> {
-    let RealTimeWait { node, cause, until } = world.waits().real_time.as_ref()?;
+    world.waits().real_time.as_ref().filter(|wait| wait.until > since).map(describe_wait)
+}
+
+/// Describes a simulated node that had another thread. Its delay can outlast it, as a value that other nodes lack.
+pub(in crate::workbench::verdict) fn thread_delay(world: &World) -> Option<String> {
+    let wait = world.waits().real_time.as_ref()?;
+    matches!(wait.cause, RealTimeCause::Remote).then(|| describe_wait(wait))
+}
+
+fn describe_wait(RealTimeWait { node, cause, .. }: &RealTimeWait) -> String {
     let wait = match cause {
         RealTimeCause::Remote => {
-            return Some(format!(
+            return format!(
                 "n{node} has a `Remote`, and a simulation does not wait for other threads, so a correct node can be too late: \
                  use `Handle::blocking`, or test the program with --bin"
-            ));
+            );
         }
-        _ if *until <= since => return None,
         RealTimeCause::Peer(call) => format!("{call}, a program outside the test"),
         RealTimeCause::Ended(call) => format!("{call}, and this wait ended in real time"),
     };
-    Some(format!(
+    format!(
         "n{node} waited for {wait}. Virtual time passes during such a wait, so a correct node can miss timeouts: test it in \
          real time"
-    ))
+    )
 }
 
 pub(in crate::workbench::verdict) fn stall_during(

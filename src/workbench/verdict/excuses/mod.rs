@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use self::calls::{DATA_CODES, FailedCalls, has_calls, is_contending, is_wrong_code};
 use self::faults::FaultTimes;
 pub(super) use self::faults::{active_times, reaction_time, recovery_time};
-pub(super) use self::machine::{excuse, stall_during, wait_since};
+pub(super) use self::machine::{excuse, stall_during, thread_delay, wait_since};
 pub(super) use self::operations::excuses_of_operations;
 pub(super) use self::roles::can_have_followers;
 use self::roles::{Roles, may_refer_to_leader};
@@ -97,6 +97,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
             Cause::Slow
         } else if *is_starved
             || excuse(world, interval.invoked, interval.completed).is_some()
+            || thread_delay(world).is_some()
             || (code.is_none() && !is_recorded && world.has_calls_to_services())
         {
             Cause::Machine
