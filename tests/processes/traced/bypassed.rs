@@ -1,6 +1,7 @@
 //! Faults that the files or the sockets of a node bypass.
 
 use std::fs;
+use std::net::TcpListener;
 
 use crate::support::{interpreter, messenger, numbered_folder, run_text};
 
@@ -13,6 +14,9 @@ metrics.setblocking(False)
 link = socket.socket(type=socket.SOCK_DGRAM) if mode == "udp" else metrics
 if mode == "udp":
     link.bind(("127.0.0.1", 0))
+
+if mode.startswith("database:"):
+    mode, database = "database", socket.create_connection(("127.0.0.1", int(mode[9:])))
 
 def send(dest, **body):
     print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
@@ -55,7 +59,7 @@ for line in sys.stdin:
         print(line, file=open(f"logs/{me}-{len(os.listdir('logs'))}", "w"), flush=True)
         if mode == "shared":
             elements.update(int(word) for word in open("all.log") if word[0] != "n")
-        if mode == "own-port":
+        if mode in ("own-port", "database"):
             socket.create_connection(metrics.getsockname()).close()
             select.select([metrics], [], [])
             metrics.accept()[0].close()
@@ -66,11 +70,13 @@ for line in sys.stdin:
         elif mode == "udp":
             for port in ports:
                 link.sendto(b"%d" % body["element"], ("127.0.0.1", port))
-        else:
+        elif mode != "database":
             for peer in peers:
                 send(peer, type="copy", elements=list(elements))
         if mode.endswith("synced"):
             os.fsync(os.open(path, os.O_RDONLY))
+    elif mode == "database":
+        fields["value"] = [int(word) for word in open("all.log") if word[0] != "n"]
     else:
         try:
             while True:
@@ -133,4 +139,14 @@ fn sockets_bypass_a_fault_in_real_time_but_a_port_that_only_listens_does_not() {
     assert!(run("tcp", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
     assert!(run("own-port", 0).unwrap().contains("the ports of nodes had short connections"));
     run("stdout", 0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn short_connections_only_warn_beside_a_connection_to_a_database() {
+    // The nodes stay connected to this port. A file stands for the data.
+    let database = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mode = format!("database:{}", database.local_addr().unwrap().port());
+    let Some(output) = test(&mode, "--node-count 2", "duplicate 1 at 1s for 1s", 0) else { return };
+    assert!(output.contains("the ports of nodes had short connections"), "{output}");
 }
