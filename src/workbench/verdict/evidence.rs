@@ -97,17 +97,21 @@ fn has_result(invocation: &Invocation) -> bool {
     invocation.answer().is_some() || invocation.error == Some(ErrorKind::QueueEmpty)
 }
 
-/// Names the first node whose final operations all failed.
-fn failed_final_phase(history: &[Invocation]) -> Option<String> {
-    let finals = history.iter().filter(|invocation| invocation.is_final);
-    let successes = finals.clone().filter(|invocation| has_result(invocation));
-    let checked: BTreeSet<_> = successes.map(|invocation| invocation.node).collect();
+/// Returns the nodes whose final operations all failed, each with the kind of its first one.
+pub(super) fn unread_nodes(history: &[Invocation]) -> BTreeMap<usize, &'static str> {
+    let finals = history.iter().rev().filter(|invocation| invocation.is_final);
+    let mut unread: BTreeMap<_, _> = finals.clone().map(|one| (one.node, one.operation.f)).collect();
+    for checked in finals.filter(|one| has_result(one)) {
+        unread.remove(&checked.node);
+    }
+    unread
+}
 
-    let Invocation { node, operation, .. } =
-        finals.into_iter().find(|invocation| !checked.contains(&invocation.node))?;
-    Some(match *node {
-        UNKNOWN_NODE => format!("no final {} succeeded, so the final state was not checked", operation.f),
-        node => format!("no final {} of n{node} succeeded, so its state was not checked", operation.f),
+/// Names the lowest node whose final operations all failed.
+fn failed_final_phase(history: &[Invocation]) -> Option<String> {
+    Some(match unread_nodes(history).pop_first()? {
+        (UNKNOWN_NODE, f) => format!("no final {f} succeeded, so the final state was not checked"),
+        (node, f) => format!("no final {f} of n{node} succeeded, so its state was not checked"),
     })
 }
 
