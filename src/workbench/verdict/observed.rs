@@ -132,11 +132,10 @@ impl Observations {
 
     /// Looks for a transaction that read a write of another transaction, and of one on another node.
     fn foreign_write(&mut self, history: &[Invocation]) {
-        let effective = transactions(history).filter(|one| one.outcome.completion() != Completion::Fail);
-        let Some(first) = effective.clone().next() else { return };
-        let has_several_nodes = effective.clone().any(|other| other.node != first.node);
+        let Some(first) = transactions(history).next() else { return };
+        let has_several_nodes = transactions(history).any(|other| other.node != first.node);
         let mut foreign =
-            reads_from(effective).filter(|&(writer, reader)| !std::ptr::eq(writer, reader)).peekable();
+            reads_from(history).filter(|&(writer, reader)| !std::ptr::eq(writer, reader)).peekable();
         let is_foreign = foreign.peek().is_some();
         self.add(FOREIGN_WRITE, is_foreign);
         if is_foreign && has_several_nodes {
@@ -180,18 +179,17 @@ impl Observations {
     }
 }
 
-pub(super) fn transactions(history: &[Invocation]) -> impl Iterator<Item = &Invocation> + Clone {
-    history.iter().filter(|one| one.operation.f == "txn")
+/// Returns the transactions that can have taken effect.
+fn transactions(history: &[Invocation]) -> impl Iterator<Item = &Invocation> {
+    history.iter().filter(|one| one.operation.f == "txn" && one.outcome.completion() != Completion::Fail)
 }
 
-/// Returns the writer and the reader of each value that one of these transactions has read. A pair can occur twice.
-pub(super) fn reads_from<'a>(
-    transactions: impl Iterator<Item = &'a Invocation> + Clone,
-) -> impl Iterator<Item = (&'a Invocation, &'a Invocation)> {
+/// Returns the writer and the reader of each value that a transaction has read. A pair can occur twice.
+pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invocation, &Invocation)> {
     // Writers are collected on the way, because a caller usually stops within a few transactions.
     // The second pass finds writers that began after their readers.
     let mut writers = HashMap::new();
-    transactions.clone().chain(transactions).flat_map(move |transaction| {
+    transactions(history).chain(transactions(history)).flat_map(move |transaction| {
         let mut pairs = Vec::new();
         for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
             let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };

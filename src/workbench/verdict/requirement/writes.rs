@@ -9,7 +9,7 @@ use crate::time::Duration;
 use crate::workbench::checker::Interval;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
-use crate::workbench::verdict::observed::{reads_from, transactions};
+use crate::workbench::verdict::observed::reads_from;
 use crate::workbench::verdict::spans::Spans;
 
 /// Minimum keys that have to miss a write. Many reads of one key can have a single cause.
@@ -80,8 +80,7 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
 
 pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
-    // A write that has failed shows replication too, and `read-uncommitted` allows its read.
-    let nodes = reads_from(transactions(test.history)).map(|(writer, reader)| (writer.node, reader.node));
+    let nodes = reads_from(test.history).map(|(writer, reader)| (writer.node, reader.node));
     let directions: HashSet<_> = nodes.filter(|(writer, reader)| writer != reader).collect();
 
     // A node that has missed one write of a key can take a later write for an older one.
