@@ -108,10 +108,11 @@ fn some_read_has_to_show_a_write_of_another_node() {
 }
 
 #[test]
-fn the_read_of_a_failed_write_shows_replication() {
+fn the_read_of_a_failed_write_shows_no_replication() {
     let failed = Invocation { outcome: Outcome::Fail("aborted".into()), ..ok("txn", r#"[["w",99,1]]"#) };
     let seen = [failed, Invocation { node: 1, ..ok("txn", r#"[["r",99,1]]"#) }];
-    assert_eq!(judge(ReplicatesWrites, [&seen, &final_reads(1, &["null"; KEYS_MIN])[..]].concat()), "");
+    let history = [&seen, &final_reads(1, &["null"; KEYS_MIN])[..]].concat();
+    assert!(judge(ReplicatesWrites, history).starts_with("writes are not replicated"));
 }
 
 #[test]
