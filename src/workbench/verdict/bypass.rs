@@ -49,14 +49,13 @@ fn by_shared_file(world: &World) -> Option<String> {
 fn by_sockets(world: &World) -> Option<String> {
     let waits = world.waits();
     let window = first_network_fault(world)?;
-    // A program outside the test, such as a database, can also have carried the write.
-    let shares_by_short_connections = waits.has_short_connections
-        && !waits.has_outside_connection
-        && has_write_outside_stdout(world, window.from);
-    let seen = if waits.has_connected_nodes || shares_by_short_connections {
-        "nodes connect to each other by sockets"
-    } else if waits.has_udp_socket {
+    // The system does not list a connection that was reset, so only the write shows it. A database can also carry that.
+    let shares_by_short_connections =
+        waits.has_ip_servers && !waits.has_outside_connection && has_write_outside_stdout(world, window.from);
+    let seen = if waits.has_udp_socket {
         "a node has a UDP socket"
+    } else if waits.has_connected_nodes || shares_by_short_connections {
+        "nodes connect to each other by sockets"
     } else if waits.has_unix_servers
         && !world.has_messages_between_nodes()
         && world.workload().final_phase().is_some()

@@ -7,7 +7,7 @@ use crate::support::{interpreter, messenger, numbered_folder, run_text};
 
 /// A set. Its first argument says how it keeps and shares its elements. It always has a log and a port for metrics.
 const NODE: &str = r#"
-import json, mmap, os, select, socket, sys
+import json, mmap, os, select, socket, struct, sys
 mode, elements, ports = sys.argv[1], set(), []
 metrics = socket.create_server(("127.0.0.1", 0))
 metrics.setblocking(False)
@@ -63,10 +63,12 @@ for line in sys.stdin:
             socket.create_connection(metrics.getsockname()).close()
             select.select([metrics], [], [])
             metrics.accept()[0].close()
-        if mode == "tcp":
+        if mode in ("tcp", "reset"):
             for port in ports:
                 with socket.create_connection(("127.0.0.1", port)) as connection:
                     connection.send(b"%d" % body["element"])
+                    if mode == "reset":
+                        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         elif mode == "udp":
             for port in ports:
                 link.sendto(b"%d" % body["element"], ("127.0.0.1", port))
@@ -137,6 +139,7 @@ fn sockets_bypass_a_fault_in_real_time_but_a_port_that_only_listens_does_not() {
     let Some(udp) = run("udp", 2) else { return };
     assert!(udp.contains("bypassed fault: a node has a UDP socket"), "{udp}");
     assert!(run("tcp", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
+    assert!(run("reset", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
     assert!(run("own-port", 0).unwrap().contains("the ports of nodes had short connections"));
     run("stdout", 0);
 }
