@@ -37,7 +37,7 @@ class Node:
     def reply(self, request, fields):
         body = request["body"]
         if fields is not None:
-            self.send(request["src"], {**fields, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]})
+            self.send(request["src"], {"type": body["type"] + "_ok", **fields, "in_reply_to": body["msg_id"]})
 
     def resume(self, request, handler, response=None):
         try:

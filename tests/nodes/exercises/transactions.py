@@ -1,7 +1,14 @@
-"""Exercises 6a to 6c: a node runs a transaction in its memory, and sends the writes to its peers. The largest stamp wins."""
+"""Exercises 6a to 6c: a node runs a transaction in its memory, and sends the writes to its peers. The largest stamp wins.
+
+With the second argument `aborts`, it aborts each third transaction with a write.
+"""
+
+import itertools
+import sys
 
 from base import mistake, node
 
+aborts = itertools.cycle([False, False, "aborts" in sys.argv])
 clock = 0
 values, stamps = {}, {}  # by key
 
@@ -22,12 +29,15 @@ def on_txn(body):
             writes.append([key, value])
         done.append([kind, key, dict(writes).get(key, values.get(key))])
 
+    is_aborted = bool(writes) and next(aborts)
     if writes and mistake != "stores-nothing":
         message = {"type": "writes", "stamp": [clock + 1, node.id], "writes": writes}
-        on_writes(message)
-        for peer in node.peers:
-            yield from replicate(peer, message)
-    return {"txn": done}
+        if is_aborted == (mistake == "stores-only-aborted"):
+            on_writes(message)
+        if is_aborted == (mistake == "sends-only-aborted"):
+            for peer in node.peers:
+                yield from replicate(peer, message)
+    return {"type": "error", "code": 30} if is_aborted else {"txn": done}
 
 
 def replicate(peer, message):

@@ -116,6 +116,18 @@ fn the_read_of_a_failed_write_shows_no_replication() {
 }
 
 #[test]
+fn an_earlier_write_without_a_success_hides_no_lack() {
+    let after = |outcome, reads| [vec![Invocation { outcome, ..txn("w", &["7"; KEYS_MIN]) }], reads].concat();
+    for outcome in [Outcome::Fail("aborted".into()), Outcome::Info("timeout".into())] {
+        let history = after(outcome, final_reads(1, &["null"; KEYS_MIN]));
+        assert!(judge(ReplicatesWrites, history).starts_with("writes are not replicated"));
+    }
+    let judge_shown = |outcome| judge(StoresWrites, after(outcome, final_reads(0, &["7"; KEYS_MIN])));
+    assert!(judge_shown(Outcome::Fail("aborted".into())).starts_with("writes are not stored"));
+    assert_eq!(judge_shown(Outcome::Info("timeout".into())), "", "it can take effect later");
+}
+
+#[test]
 fn one_direction_is_not_enough() {
     let of_n1 = Invocation { node: 1, ..ok("txn", r#"[["w",99,1]]"#) };
     let one_direction = [of_n1, ok("txn", r#"[["r",99,1]]"#)];

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
 use crate::time::Duration;
-use crate::workbench::checker::Interval;
+use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::verdict::observed::reads_from;
@@ -21,7 +21,7 @@ pub(super) const KEYS_OF_DIRECTION_MIN: usize = 20;
 /// Time without faults in which a node has to replicate a write.
 const REPLICATION_TIME: Duration = Duration::from_secs(1);
 
-/// A write of a transaction that can have taken effect.
+/// A write of a transaction, with any result.
 struct Write<'a> {
     value: i64,
     transaction: &'a Invocation,
@@ -52,8 +52,9 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
         );
     }
 
-    let reads =
-        final_reads(test.history, &writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
+    let reads = final_reads(test.history, &writes, |writes, read| {
+        writes.iter().rfind(|write| write.result() == Completion::Ok && write.is_before(read))
+    });
     of_all_or_one_node(
         &reads,
         |read| read.transaction.node,
@@ -85,8 +86,10 @@ pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
 
     // A node that has missed one write of a key can take a later write for an older one.
     let reads = final_reads(test.history, &writes, |writes, read| {
-        let last = writes.last().filter(|last| last.transaction.node != read.node)?;
-        writes.iter().all(|write| write.can_replicate(test.faults)).then_some(last)
+        let mut writes = writes.iter().filter(|write| write.result() != Completion::Fail);
+        let last = writes.clone().next_back()?;
+        let is_due = last.result() == Completion::Ok && last.transaction.node != read.node;
+        (is_due && writes.all(|write| write.can_replicate(test.faults))).then_some(last)
     });
     let violation = |first: &FinalRead<'_>, finding: &str| {
         first.violation(format!("writes are not replicated: {finding}; {}", first.describe(test)), test)
@@ -137,16 +140,20 @@ fn final_reads<'a>(
 }
 
 impl Write<'_> {
-    /// Whether the write succeeded, and no fault can have hindered its replication. The exercises require no retries.
-    fn can_replicate(&self, faults: &Spans) -> bool {
-        let Interval { invoked, completed } = self.transaction.interval;
-        self.transaction.answer().is_some() && !faults.overlap(invoked, completed + REPLICATION_TIME)
+    const fn result(&self) -> Completion {
+        self.transaction.outcome.completion()
     }
 
-    /// Whether the node of another transaction acknowledged this write before that transaction began.
+    /// Whether no fault can have hindered the replication. The exercises require no retries.
+    fn can_replicate(&self, faults: &Spans) -> bool {
+        let Interval { invoked, completed } = self.transaction.interval;
+        !faults.overlap(invoked, completed + REPLICATION_TIME)
+    }
+
+    /// Whether the node of another transaction acknowledged or refused this write before that transaction began.
     fn is_before(&self, other: &Invocation) -> bool {
         let Invocation { node, interval, .. } = self.transaction;
-        self.transaction.answer().is_some()
+        self.result() != Completion::Info
             && *node == other.node
             && interval.completed < other.interval.invoked
     }
