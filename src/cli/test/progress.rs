@@ -216,23 +216,17 @@ impl fmt::Display for Failures {
 mod tests {
     use super::*;
     use crate::workbench::checker::Interval;
-    use crate::workbench::history::Record;
     use crate::workbench::history::data::Data;
     use crate::workbench::history::{Operation, Outcome};
 
     #[test]
     fn an_operation_is_counted_once_when_it_has_ended() {
-        let invocation = |outcome, completed| Invocation {
-            process: 0,
-            node: 0,
-            operation: Operation::new("read", Data::Null),
-            interval: Interval { invoked: Instant::START, completed },
-            outcome,
-            is_final: false,
-            is_probe: false,
-            is_local: false,
-            record: Record::default(),
-            error: None,
+        let invocation = |outcome, completed| {
+            Invocation::new(
+                Operation::new("read", Data::Null),
+                Interval { invoked: Instant::START, completed },
+                outcome,
+            )
         };
         let mut history = [
             invocation(Outcome::Info("open".into()), Instant::END),

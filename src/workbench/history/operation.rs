@@ -163,6 +163,22 @@ pub(crate) enum ErrorKind {
 }
 
 impl Invocation {
+    /// Returns an ordinary operation of process 0 at n0.
+    pub(crate) fn new(operation: Operation, interval: Interval, outcome: Outcome) -> Self {
+        Self {
+            process: 0,
+            node: 0,
+            operation,
+            interval,
+            outcome,
+            is_final: false,
+            is_probe: false,
+            is_local: false,
+            error: None,
+            record: Record::default(),
+        }
+    }
+
     pub(crate) fn was_sent(&self) -> bool {
         self.error != Some(ErrorKind::NotSent)
     }

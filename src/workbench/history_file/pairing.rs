@@ -22,7 +22,7 @@ use crate::time::{Duration, Instant};
 use crate::workbench::checker::client_order::Ties;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, ErrorKind, Invocation, NO_ANSWER, Names, Outcome, Record, VERSION};
+use crate::workbench::history::{CUT, ErrorKind, Invocation, NO_ANSWER, Names, Outcome, VERSION};
 use crate::workbench::workload::properties::{Form, Order};
 use crate::workbench::workload::{Foreign, Workload, properties};
 
@@ -321,14 +321,13 @@ impl<'a> Pairing<'a> {
         self.history.push(Invocation {
             process: process.unwrap_or(self.history.len()),
             node: event.node.unwrap_or(UNKNOWN_NODE),
-            operation,
-            interval: Interval { invoked: Instant::START, completed: Instant::END },
-            outcome: Outcome::Info(STILL_OPEN.into()),
-            is_local: false,
-            record: Record::default(),
-            error: None,
             is_final: event.is_final,
             is_probe: event.is_probe,
+            ..Invocation::new(
+                operation,
+                Interval { invoked: Instant::START, completed: Instant::END },
+                Outcome::Info(STILL_OPEN.into()),
+            )
         });
         Ok(())
     }

@@ -10,7 +10,6 @@ use crate::time::Instant;
 use crate::workbench::checker::linearizable::stepped::STATES_MAX;
 use crate::workbench::checker::{Completion, Interval, Verdict};
 use crate::workbench::history::Outcome;
-use crate::workbench::history::Record;
 use crate::workbench::history::data::Data;
 
 const REGISTER: &str = r#"#!/usr/bin/env python3
@@ -38,18 +37,11 @@ fn register(name: &str) -> Option<&'static dyn Workload> {
 fn invocation(fields: &[(&str, i64)], from: u64, to: u64, outcome: Outcome) -> Invocation {
     let fields = fields.iter().map(|&(name, value)| (name.into(), value.into()));
     let operation = Operation::new("cas", Data::Map(fields.collect()));
-    Invocation {
-        process: 0,
-        node: 0,
+    Invocation::new(
         operation,
-        interval: Interval { invoked: Instant::from_micros(from), completed: Instant::from_micros(to) },
+        Interval { invoked: Instant::from_micros(from), completed: Instant::from_micros(to) },
         outcome,
-        is_final: false,
-        is_probe: false,
-        is_local: false,
-        record: Record::default(),
-        error: None,
-    }
+    )
 }
 
 fn has_order(rest: &[&Invocation], state: i64) -> bool {

@@ -123,7 +123,6 @@ mod tests {
     use super::*;
     use crate::time::Instant;
     use crate::workbench::checker::Interval;
-    use crate::workbench::history::Record;
     use crate::workbench::history::data::Data;
     use crate::workbench::history::{Invocation, Operation, Outcome};
     use crate::workbench::workload::lin_kv::LinKv;
@@ -133,14 +132,11 @@ mod tests {
         let timeout = |node| Invocation {
             process: node,
             node,
-            operation: Operation::new("write", Data::Ints(vec![0, 1])),
-            interval: Interval { invoked: Instant::START, completed: Instant::from_micros(1) },
-            outcome: Outcome::Silence { is_indefinite: true },
-            is_final: false,
-            is_probe: false,
-            is_local: false,
-            record: Record::default(),
-            error: None,
+            ..Invocation::new(
+                Operation::new("write", Data::Ints(vec![0, 1])),
+                Interval { invoked: Instant::START, completed: Instant::from_micros(1) },
+                Outcome::Silence { is_indefinite: true },
+            )
         };
         let first_reason = |starved: &[usize]| {
             let mut world = World::recorded(&LinKv, (0..3).map(timeout).collect()).unwrap();

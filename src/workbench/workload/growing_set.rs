@@ -256,7 +256,6 @@ mod tests {
     use super::*;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
-    use crate::workbench::history::Record;
     use crate::workbench::workload::GeneratorContext;
 
     #[test]
@@ -272,18 +271,7 @@ mod tests {
     fn a_read_that_takes_time_is_offending() {
         let invocation = |f, value, micros: [u64; 2]| {
             let [invoked, completed] = micros.map(Instant::from_micros);
-            Invocation {
-                process: 0,
-                node: 0,
-                operation: Operation { f, value },
-                interval: Interval { invoked, completed },
-                outcome: Outcome::Ok(Data::Null),
-                is_final: false,
-                is_probe: false,
-                is_local: false,
-                record: Record::default(),
-                error: None,
-            }
+            Invocation::new(Operation { f, value }, Interval { invoked, completed }, Outcome::Ok(Data::Null))
         };
         let history = [invocation("add", Data::Int(7), [0, 10]), invocation("read", Data::Null, [20, 30])];
         assert_eq!(check(&history, &Arc::default()).offending(&history), [1]);

@@ -132,21 +132,16 @@ mod tests {
     use crate::time::Instant;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
-    use crate::workbench::history::Record;
 
     fn generated(id: &str, millis: u64) -> Invocation {
         let at = Instant::from_micros(1_000 * millis);
         Invocation {
-            process: 0,
             node: 1,
-            operation: Operation::new("generate", Data::Null),
-            interval: Interval { invoked: at, completed: at },
-            outcome: Outcome::Ok(id.into()),
-            is_final: false,
-            is_probe: false,
-            is_local: false,
-            record: Record::default(),
-            error: None,
+            ..Invocation::new(
+                Operation::new("generate", Data::Null),
+                Interval { invoked: at, completed: at },
+                Outcome::Ok(id.into()),
+            )
         }
     }
 

@@ -4,25 +4,17 @@ use super::*;
 use crate::json::parser::Parser;
 use crate::time::Instant;
 use crate::workbench::checker::Interval;
-use crate::workbench::history::Record;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Operation, Outcome};
 
 /// Returns a successful operation of n0.
 fn ok(f: &'static str, result: &str) -> Invocation {
     let result = Data::from(Parser::new().value(result.as_bytes()).unwrap());
-    Invocation {
-        process: 0,
-        node: 0,
-        operation: Operation::new(f, result.clone()),
-        interval: Interval { invoked: Instant::START, completed: Instant::START },
-        outcome: Outcome::Ok(result),
-        is_final: false,
-        is_probe: false,
-        is_local: false,
-        record: Record::default(),
-        error: None,
-    }
+    Invocation::new(
+        Operation::new(f, result.clone()),
+        Interval { invoked: Instant::START, completed: Instant::START },
+        Outcome::Ok(result),
+    )
 }
 
 fn second(second: u64) -> Instant {

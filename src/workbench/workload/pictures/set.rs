@@ -171,7 +171,6 @@ mod tests {
     use super::*;
     use crate::workbench::checker::set_full::TiedAnomalies;
     use crate::workbench::checker::{Completion, Interval, set_full};
-    use crate::workbench::history::Record;
     use crate::workbench::history::{Operation, Outcome};
 
     #[test]
@@ -190,16 +189,12 @@ mod tests {
             |_| None,
         );
         let read = Invocation {
-            process: 0,
             node: 1,
-            operation: Operation { f: "read", value: Data::Null },
-            interval: second,
-            outcome: Outcome::Ok(Data::Ints(Vec::new())),
-            is_final: false,
-            is_probe: false,
-            is_local: false,
-            record: Record::default(),
-            error: None,
+            ..Invocation::new(
+                Operation { f: "read", value: Data::Null },
+                second,
+                Outcome::Ok(Data::Ints(Vec::new())),
+            )
         };
 
         let svg = draw(&results, &[read], &names).unwrap().svg;
@@ -228,16 +223,8 @@ mod tests {
         let history: Vec<_> = (1..)
             .zip(answers)
             .map(|(micros, answer)| Invocation {
-                process: 0,
                 node: 1,
-                operation: Operation { f: "read", value: Data::Null },
-                interval: at(micros),
-                outcome: Outcome::Ok(answer),
-                is_final: false,
-                is_probe: false,
-                is_local: false,
-                record: Record::default(),
-                error: None,
+                ..Invocation::new(Operation { f: "read", value: Data::Null }, at(micros), Outcome::Ok(answer))
             })
             .collect();
 
