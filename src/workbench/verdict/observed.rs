@@ -6,7 +6,7 @@ use super::evidence::{READ, successful_reads};
 use super::note::Note;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, count_successes};
+use crate::workbench::history::{Invocation, count_successes, micro_ops};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::{Workload, properties};
 use crate::workbench::world::World;
@@ -190,18 +190,10 @@ pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invoc
     // The second pass finds writers that began after their readers.
     let mut writers = HashMap::new();
     transactions(history).chain(transactions(history)).flat_map(move |transaction| {
-        let mut pairs = Vec::new();
-        for step in transaction.answer().unwrap_or(&transaction.operation.value).items() {
-            let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|index| step.item(index)) else { continue };
-            let values =
-                value.as_int().into_iter().chain(value.items().filter_map(|element| element.as_int()));
-            let versions = values.filter_map(|value| Some((key.as_int()?, value)));
-            if matches!(f.as_text(), Some("r" | READ)) {
-                pairs.extend(versions.filter_map(|version| Some((*writers.get(&version)?, transaction))));
-            } else {
-                writers.extend(versions.map(|version| (version, transaction)));
-            }
-        }
-        pairs
+        let value = transaction.answer().unwrap_or(&transaction.operation.value);
+        writers.extend(micro_ops::writes(value).map(|version| (version, transaction)));
+        let versions = micro_ops::reads(value)
+            .flat_map(|(key, elements)| elements.into_iter().map(move |element| (key, element)));
+        versions.filter_map(|version| Some((*writers.get(&version)?, transaction))).collect::<Vec<_>>()
     })
 }

@@ -17,6 +17,7 @@ use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
+use crate::workbench::history::micro_ops::{is_read, writes};
 use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::text::format::counted;
 
@@ -91,10 +92,6 @@ impl TransactionClient {
             && requested.item(1) == returned.item(1)
             && returned.item(2).is_some_and(|value| is_result(&value, self.values))
     }
-}
-
-pub(super) fn is_read(micro_op: &Data) -> bool {
-    micro_op.item(0).is_some_and(|f| f.as_text() == Some("r"))
 }
 
 /// Whether a read can return this value.
@@ -268,10 +265,7 @@ fn doubled(reader: &Member, writer: &Member, history: &[Invocation], names: &Nam
 
 /// The key and value of the first write, which identify a transaction in a message.
 fn first_write(transaction: &Invocation) -> Option<Mark> {
-    transaction.operation.value.items().find_map(|micro_op| {
-        let is_write = micro_op.item(0)?.as_text()? != "r";
-        is_write.then_some(Mark::of(&micro_op.item(1)?.as_int()?, &micro_op.item(2)?.as_int()?))
-    })
+    writes(&transaction.operation.value).next().map(|(key, value)| Mark::of(&key, &value))
 }
 
 fn crossed(one: &Member, other: &Member, history: &[Invocation], names: &Names) -> Option<Question> {

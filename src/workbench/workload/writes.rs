@@ -3,9 +3,10 @@
 use fastrand::Rng;
 
 use super::contract::{Generator, GeneratorContext};
-use super::transactions::{TXN, is_read};
+use super::transactions::TXN;
 use crate::time::Instant;
 use crate::workbench::history::Operation;
+use crate::workbench::history::micro_ops::is_read;
 
 /// Number of generated operations from which the writes are taken.
 const GENERATED: usize = 1_500;

@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
 use crate::time::Duration;
 use crate::workbench::checker::{Completion, Interval};
-use crate::workbench::history::Invocation;
-use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, micro_ops};
 use crate::workbench::verdict::observed::reads_from;
 use crate::workbench::verdict::spans::Spans;
 
@@ -115,8 +114,8 @@ fn count_keys<'a>(reads: impl IntoIterator<Item = &'a FinalRead<'a>>) -> usize {
 fn writes(history: &[Invocation]) -> Writes<'_> {
     let mut writes = Writes::new();
     for transaction in history {
-        for (key, value) in micro_ops(&transaction.operation.value, "w") {
-            writes.entry(key).or_default().extend(value.map(|value| Write { value, transaction }));
+        for (key, value) in micro_ops::writes(&transaction.operation.value) {
+            writes.entry(key).or_default().push(Write { value, transaction });
         }
     }
     writes
@@ -130,10 +129,14 @@ fn final_reads<'a>(
 ) -> Vec<FinalRead<'a>> {
     let mut reads = Vec::new();
     for transaction in history.iter().filter(|transaction| transaction.is_final) {
-        let Some(result) = transaction.answer() else { continue };
-        for (key, value) in micro_ops(result, "r") {
+        for (key, result) in transaction.answer().into_iter().flat_map(micro_ops::reads) {
             let last = writes.get(&key).and_then(|writes| expected(writes, transaction));
-            reads.extend(last.map(|last| FinalRead { key, value, transaction, last }));
+            reads.extend(last.map(|last| FinalRead {
+                key,
+                value: result.first().copied(),
+                transaction,
+                last,
+            }));
         }
     }
     reads
@@ -180,12 +183,4 @@ impl FinalRead<'_> {
             self.value.map_or_else(|| "null".to_owned(), |value| names.value(value)),
         )
     }
-}
-
-/// Returns the keys and values of the reads (`r`) or the writes (`w`) of a transaction.
-fn micro_ops(transaction: &Data, function: &str) -> impl Iterator<Item = (i64, Option<i64>)> {
-    transaction.items().filter_map(move |micro_op| {
-        let key = micro_op.item(1)?.as_int()?;
-        (micro_op.item(0)?.as_text() == Some(function)).then_some((key, micro_op.item(2)?.as_int()))
-    })
 }

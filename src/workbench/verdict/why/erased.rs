@@ -10,8 +10,7 @@ use super::service::{Effect, Exchange};
 use crate::json::text::beginning;
 use crate::workbench::checker::question::Missed;
 use crate::workbench::environment::journal::Address;
-use crate::workbench::history::Invocation;
-use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, micro_ops};
 use crate::workbench::text::number::has_number;
 use crate::workbench::verdict::calls::body::field;
 
@@ -42,24 +41,22 @@ pub(super) fn of_sends(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<Why
 
 /// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.
 pub(super) fn of_transaction(evidence: &Evidence<'_>, wrong: usize) -> Option<Why> {
-    let key_of = |micro_op: &Data| micro_op.item(1)?.as_int();
-    let wrong = evidence.operation(wrong).filter(|invocation| invocation.operation.f == "txn")?;
-    let keys: BTreeSet<_> = wrong.operation.value.items().filter_map(|micro_op| key_of(&micro_op)).collect();
+    let wrong =
+        evidence.operation(wrong).filter(|_| evidence.world.workload().name() == "txn-list-append")?;
+    let keys: BTreeSet<_> =
+        wrong.operation.value.items().filter_map(|micro_op| micro_op.item(1)?.as_int()).collect();
 
     let mut appends = Vec::new();
     let mut last_reads = BTreeMap::new();
     for (index, transaction) in evidence.world.history().iter().enumerate() {
-        for micro_op in transaction.answer().into_iter().flat_map(Data::items) {
-            let Some(key) = key_of(&micro_op).filter(|key| keys.contains(key)) else { continue };
-            let value = micro_op.item(2)?;
-            if micro_op.item(0)?.as_text() == Some("append") {
-                appends.push((index, key, value.as_int()?));
-            } else if let Some(list) = value.as_ints() {
-                last_reads.insert(key, list.iter().copied().collect::<BTreeSet<_>>());
-            }
-        }
+        let Some(result) = transaction.answer() else { continue };
+        let written = micro_ops::writes(result).filter(|(key, _)| keys.contains(key));
+        appends.extend(written.map(|(key, element)| (index, key, element)));
+        last_reads.extend(micro_ops::reads(result).filter(|(key, _)| keys.contains(key)));
     }
-    appends.retain(|(_, key, element)| last_reads.get(key).is_none_or(|read| !read.contains(element)));
+    let seen: BTreeSet<_> =
+        last_reads.iter().flat_map(|(key, list)| list.iter().map(move |it| (key, it))).collect();
+    appends.retain(|(_, key, element)| !seen.contains(&(key, element)));
     appends
         .into_iter()
         .take(APPENDS_MAX)

@@ -8,8 +8,7 @@ use super::reason::{AWAIT_SUCCESS, STORE, Why};
 use super::stale::StaleRead;
 use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::Entry;
-use crate::workbench::history::Invocation;
-use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, micro_ops};
 use crate::workbench::text::format::span;
 use crate::workbench::verdict::calls::body::field;
 
@@ -101,14 +100,10 @@ fn restart(evidence: &Evidence<'_>, write: &Call<'_>, read: &Call<'_>) -> Option
     })
 }
 
-/// Whether a transaction read a list with the value. If reads have different orders, a cycle can include such a read.
+/// Whether a transaction has read the value. If reads have different orders, a cycle can include such a read.
 fn has_read(transaction: &Invocation, mark: &Mark) -> bool {
-    let is_text = |data: &Data, text: &str| data.as_int().is_some_and(|number| number.to_string() == text);
-    let (Some(micro_ops), Some(key)) = (transaction.answer(), &mark.key) else { return false };
-    micro_ops.items().any(|micro_op| {
-        micro_op.item(1).is_some_and(|other| is_text(&other, key))
-            && micro_op.item(2).is_some_and(|list| list.items().any(|item| is_text(&item, &mark.value)))
-    })
+    let mut reads = transaction.answer().into_iter().flat_map(micro_ops::reads);
+    reads.any(|(key, elements)| elements.iter().any(|element| Mark::of(&key, element) == *mark))
 }
 
 /// Explains why two operations did not see each other's writes: they overlapped.
