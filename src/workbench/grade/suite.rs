@@ -22,7 +22,6 @@ use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::file_error::toml_error;
 use crate::workbench::text::flag::{Role, WORKLOAD};
 use crate::workbench::verdict::limits::Excess;
-use crate::workbench::verdict::requirement::unmet_in_task;
 
 pub(crate) const GOSSIP_GLOMERS: &str = "gossip-glomers";
 
@@ -275,8 +274,9 @@ impl Task {
         let missed: Vec<_> = self.limits.iter().filter_map(|limit| limit.judge(&results)).collect();
         if !missed.is_empty() {
             outcome.task_failure = Some(missed.join("; "));
-        } else if let Some(reason) = unmet_in_task(report.world, &report.results.names, self.requirements) {
-            outcome.task_failure = Some(format!("{reason}. The test is valid, but the task requires more"));
+        } else if let Some((_, violation)) = report.results.unmet(report.world, self.requirements, false) {
+            outcome.task_failure =
+                Some(format!("{}. The test is valid, but the task requires more", violation.sentence));
             outcome.fails_requirement = true;
         }
     }

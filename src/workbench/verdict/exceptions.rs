@@ -10,9 +10,10 @@ use super::calls::{CallIndex, LazyIndex};
 use super::excuses::{reaction_time, times_of_setbacks};
 use super::logged::{Error, errors, group, stderr_by_node};
 use super::spans::Spans;
-use crate::time::{Duration, Instant};
+use crate::time::Duration;
 use crate::workbench::environment::fault::Group;
 use crate::workbench::environment::journal::EventKind;
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::Names;
 use crate::workbench::world::{EndedRequest, World};
 
@@ -82,10 +83,7 @@ impl Exceptions {
 
 fn disk_fault_times(world: &World, node: usize) -> Spans {
     let faults = world.faults().iter().filter(|window| window.fault.kind().group == Group::Disks);
-    faults
-        .filter(|window| window.action.affected_nodes().contains(&node))
-        .map(|window| (window.from, window.to.unwrap_or(Instant::END)))
-        .collect()
+    faults.filter(|window| window.action.affected_nodes().contains(&node)).map(Window::span).collect()
 }
 
 /// Returns the node and the lines of its stderr for each start, which ends with `init_ok`.

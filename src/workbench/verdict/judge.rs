@@ -5,7 +5,7 @@ use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
 use super::why::find_causes;
-use super::{Results, bypass, effects, faults, requirement};
+use super::{Results, bypass, effects, faults};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;
@@ -37,7 +37,8 @@ impl Results {
             reasons.extend(self.reasons_of_machine(world));
         }
         if reason::verdict(&reasons, purpose) == Verdict::Valid {
-            reasons.extend(requirement::unmet(world, &self.names, self.is_isolated));
+            let unmet = self.unmet(world, world.settings().search.requirements, true);
+            reasons.extend(unmet.map(|(requirement, violation)| Reason::Unmet(requirement, violation)));
             if reads_after_probes(world.workload(), world.settings()) {
                 reasons.extend(lin_kv::unread_keys(world.history()).map(Reason::UnreadKeys));
             }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
+use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node};
 use crate::time::Duration;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
@@ -59,21 +59,16 @@ fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> 
     let checked = after_commits(listed, commits, |poll, assign| {
         poll.node == assign.node && poll.interval.completed < assign.interval.invoked
     });
-    of_all_or_one_node(
-        &checked,
-        |(listed, _)| listed.assign.node,
-        |checked, node| {
+    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(place, checked)| {
             if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
                 return None;
             }
             let sentence = format!(
-                "commits are not stored{}: list_committed_offsets showed a commit of its node in 0 of {} cases",
-                at_node(node),
+                "commits are not stored{place}: list_committed_offsets showed a commit of its node in 0 of {} cases",
                 checked.len()
             );
             Some(violation(&sentence, checked[0], test))
-        },
-    )
+    })
 }
 
 /// Describes the lists if most of them miss a commit of their client. A node can keep the commits of each client apart.
@@ -83,10 +78,7 @@ fn outdated(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) ->
             && poll.interval.completed + STALE_TIME <= assign.interval.invoked
             && !test.faults.overlap(poll.interval.invoked, assign.interval.completed)
     });
-    of_all_or_one_node(
-        &checked,
-        |(listed, _)| listed.assign.node,
-        |checked, node| {
+    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(place, checked)| {
             let missed: Vec<_> = checked
                 .iter()
                 .filter(|(listed, last)| misses(listed, last, &commits[listed.key.as_str()]))
@@ -95,14 +87,12 @@ fn outdated(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) ->
                 return None;
             }
             let sentence = format!(
-                "later commits are not stored{}: list_committed_offsets missed a commit of its client in {} of {} cases",
-                at_node(node),
+                "later commits are not stored{place}: list_committed_offsets missed a commit of its client in {} of {} cases",
                 missed.len(),
                 checked.len()
             );
             Some(violation(&sentence, *missed[0], test))
-        },
-    )
+    })
 }
 
 /// Whether a list is below a commit, and shows none that can have overwritten it. `commits` are those of its key.

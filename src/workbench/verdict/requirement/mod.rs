@@ -8,9 +8,10 @@ mod commits;
 mod tests;
 mod writes;
 
-use super::Reason;
+use std::collections::BTreeMap;
+
+use super::Results;
 use super::spans::Spans;
-use crate::time::Instant;
 use crate::workbench::checker::requirement::{Requirement, Requirements};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
@@ -27,25 +28,16 @@ pub(crate) struct Violation {
     pub(crate) operations: Vec<usize>,
 }
 
-/// Returns the first violation among all `cases`, or else among those of one node. Other nodes must not outvote that one.
+/// Returns all `cases`, and then those of each node, because other nodes must not outvote it.
 ///
-/// `judge` also gets the node.
-fn of_all_or_one_node<T: Copy>(
-    cases: &[T],
-    node_of: impl Fn(&T) -> usize,
-    judge: impl Fn(&[T], Option<usize>) -> Option<Violation>,
-) -> Option<Violation> {
-    judge(cases, None).or_else(|| {
-        let mut by_node = cases.to_vec();
-        by_node.sort_by_key(&node_of);
-        let mut groups = by_node.chunk_by(|one, other| node_of(one) == node_of(other));
-        groups.find_map(|cases| judge(cases, Some(node_of(&cases[0]))))
-    })
-}
-
-/// ` at n1`, or nothing for all nodes.
-fn at_node(node: Option<usize>) -> String {
-    node.map(|node| format!(" at n{node}")).unwrap_or_default()
+/// The cases of one node have its place, such as ` at n1`.
+fn all_and_by_node<T: Copy>(cases: Vec<T>, node_of: impl Fn(&T) -> usize) -> Vec<(String, Vec<T>)> {
+    let mut by_node = BTreeMap::<_, Vec<_>>::new();
+    for case in &cases {
+        by_node.entry(node_of(case)).or_default().push(*case);
+    }
+    let by_node = by_node.into_iter().map(|(node, cases)| (format!(" at n{node}"), cases));
+    [(String::new(), cases)].into_iter().chain(by_node).collect()
 }
 
 /// A completed test.
@@ -60,11 +52,6 @@ struct Observed<'a> {
 }
 
 impl Observed<'_> {
-    /// Returns the first requirement that the test fails, and why.
-    fn unmet(self, requirements: Requirements) -> Option<(Requirement, Violation)> {
-        requirements.iter().find_map(|requirement| Some((requirement, self.judge(requirement)?)))
-    }
-
     fn violation(self, sentence: impl Into<String>, examples: &[&Invocation]) -> Violation {
         let index =
             |&example: &&Invocation| self.history.iter().position(|other| std::ptr::eq(other, example));
@@ -80,22 +67,17 @@ impl Observed<'_> {
     }
 }
 
-/// Returns the first requirement of its settings that a test fails, and why.
-///
-/// `is_isolated` is whether the nodes sent each other no message. Then no fault has hindered one.
-pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<Reason> {
-    let faults = spans(if is_isolated { &[] } else { world.faults() });
-    let test = Observed { history: world.history(), names, faults: &faults, is_drawn: true };
-    test.unmet(world.settings().search.requirements).map(|(requirement, why)| Reason::Unmet(requirement, why))
-}
-
-/// Returns why the test of a task fails a requirement. Such a test has enough keys and requests for stricter rules.
-pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
-    let faults = spans(world.faults());
-    let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
-    test.unmet(requirements).map(|(_, violation)| violation.sentence)
-}
-
-fn spans(faults: &[Window]) -> Spans {
-    faults.iter().map(|window| (window.from, window.to.unwrap_or(Instant::END))).collect()
+impl Results {
+    /// Returns the first requirement that the test fails, and why. Unless it `is_drawn`, stricter rules apply.
+    pub(crate) fn unmet(
+        &self,
+        world: &World,
+        requirements: Requirements,
+        is_drawn: bool,
+    ) -> Option<(Requirement, Violation)> {
+        // No fault has hindered nodes that sent each other no message.
+        let faults = &world.faults().iter().filter(|_| !self.is_isolated).map(Window::span).collect();
+        let test = Observed { history: world.history(), names: &self.names, faults, is_drawn };
+        requirements.iter().find_map(|requirement| Some((requirement, test.judge(requirement)?)))
+    }
 }

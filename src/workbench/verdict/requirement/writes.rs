@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Observed, REQUESTS_MIN, Violation, at_node, of_all_or_one_node};
+use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node};
 use crate::time::Duration;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::{Invocation, micro_ops};
@@ -54,28 +54,20 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let reads = final_reads(test.history, &writes, |writes, read| {
         writes.iter().rfind(|write| write.result() == Completion::Ok && write.is_before(read))
     });
-    of_all_or_one_node(
-        &reads,
-        |read| read.transaction.node,
-        |reads, node| {
-            let missed: Vec<_> =
-                reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
-            let needs_keys = test.is_drawn || node.is_some();
-            if 2 * missed.len() <= reads.len()
-                || (needs_keys && count_keys(missed.iter().copied()) < KEYS_MIN)
-            {
-                return None;
-            }
-            let sentence = format!(
-                "writes are not stored{}: {} of {} final reads miss the last write of their node; {}",
-                at_node(node),
-                missed.len(),
-                reads.len(),
-                missed[0].describe(test),
-            );
-            Some(missed[0].violation(sentence, test))
-        },
-    )
+    all_and_by_node(reads, |read| read.transaction.node).into_iter().find_map(|(place, reads)| {
+        let missed: Vec<_> = reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
+        let needs_keys = test.is_drawn || !place.is_empty();
+        if 2 * missed.len() <= reads.len() || (needs_keys && count_keys(missed.iter().copied()) < KEYS_MIN) {
+            return None;
+        }
+        let sentence = format!(
+            "writes are not stored{place}: {} of {} final reads miss the last write of their node; {}",
+            missed.len(),
+            reads.len(),
+            missed[0].describe(test),
+        );
+        Some(missed[0].violation(sentence, test))
+    })
 }
 
 pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
