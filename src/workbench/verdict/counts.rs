@@ -1,12 +1,11 @@
 //! Counts the operations of each kind, with the excuses of those that failed.
 
 use super::excuses::excuses_of_operations;
-use crate::time::Instant;
 use crate::workbench::checker::Verdict;
-use crate::workbench::checker::stats::{self, Excuse};
+use crate::workbench::checker::stats;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, never_sent};
-use crate::workbench::workload::{FINAL_ATTEMPTS, Workload, properties, reads_after_probes};
+use crate::workbench::workload::{Workload, properties, reads_after_probes};
 use crate::workbench::world::World;
 
 /// Returns the operations that the counts of a test include: those of the workload, with its final reads.
@@ -36,18 +35,12 @@ pub(super) fn count_operations(
     settings: &Settings,
     test: Option<&World>,
 ) -> stats::Stats {
-    let invocations = counted_operations(history, workload, settings);
-    let mut operations: Vec<_> = invocations
-        .clone()
-        .map(|invocation| stats::CountedOperation {
-            kind: invocation.operation.f,
-            interval: invocation.interval,
-            completion: invocation.outcome.completion(),
-            excuse: None,
-            is_final: invocation.is_final,
-        })
-        .collect();
-    let mut stats = stats::check(&operations, settings.availability);
+    let operations: Vec<_> = counted_operations(history, workload, settings).collect();
+    let mut stats = stats::check(
+        &operations,
+        settings.availability,
+        excuses_of_operations(history, workload, settings, test),
+    );
     if properties(workload).may_refuse_a_kind {
         // A correct node can refuse each request of one kind. So a kind without a success makes the verdict
         // unknown only if no operation at all succeeded, or if no request of the kind was sent.
@@ -57,27 +50,6 @@ pub(super) fn count_operations(
             stats.all.ok == 0 || never_sent.contains_key(&**kind)
         });
         stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
-        return stats;
     }
-    if stats.without_success.is_empty() {
-        return stats;
-    }
-
-    // If no operation of a kind succeeded, a fault may be the reason.
-    let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
-    let excuse_of = excuses_of_operations(test, workload, settings, began);
-    for (operation, invocation) in operations.iter_mut().zip(invocations) {
-        if stats.without_success.contains_key(operation.kind) {
-            operation.excuse = excuse_of(invocation);
-        }
-    }
-
-    // The length of the final phase must not decide the verdict, so only the usual attempts count.
-    let final_conflicts = operations
-        .iter_mut()
-        .filter(|operation| operation.is_final_transaction() && operation.excuse == Some(Excuse::State));
-    for retry in final_conflicts.skip(settings.workers * FINAL_ATTEMPTS as usize) {
-        retry.excuse = Some(Excuse::Retry);
-    }
-    stats::check(&operations, settings.availability)
+    stats
 }
