@@ -90,7 +90,7 @@ impl Results {
         sentences
     }
 
-    fn describe_unresponsive(&self, &SilentNode { node, since, asked: requests }: &SilentNode) -> String {
+    fn describe_unresponsive(&self, &SilentNode { node, since, asked: requests, .. }: &SilentNode) -> String {
         let remark = self.maelstrom_remark("it counts missing responses and goes on");
         let threads = self.threads.get(&node).map(|threads| format!("; {threads}")).unwrap_or_default();
         let in_time = if self.late_answers.count > 0 { " in time" } else { "" };

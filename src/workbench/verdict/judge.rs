@@ -122,7 +122,7 @@ impl Results {
             }
             // The timeouts that other nodes log from the first request without a response on are consequences.
             Reason::Unresponsive => {
-                let interval = history[self.silent.first()?.first_timeout(history)?].interval;
+                let interval = history[self.silent.first()?.first].interval;
                 Some(Deadlines { bug: interval.completed, other: interval.invoked })
             }
             reason if reason.is_of_history() => until(Instant::END),

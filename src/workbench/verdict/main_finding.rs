@@ -126,7 +126,7 @@ impl Results {
             Reason::Unresponsive => {
                 let nodes = share(self.silent.len(), world.settings().nodes, "node");
                 // Otherwise the first cause can be that of an anomaly.
-                let has_cause = self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
+                let has_cause = self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout();
                 main(reason.name()?, Some(format!("{nodes} stopped responding")), has_cause)
             }
             Reason::Unsupported(kind) => {
@@ -281,9 +281,10 @@ impl Results {
     }
 
     /// Whether the first cause is about an operation without a response.
-    fn explains_a_timeout(&self, world: &World) -> bool {
-        let mut timeouts = self.silent.iter().filter_map(|node| node.first_timeout(world.history()));
-        self.why.first().is_some_and(|why| timeouts.any(|index| why.operations.contains(&index)))
+    fn explains_a_timeout(&self) -> bool {
+        self.why
+            .first()
+            .is_some_and(|why| self.silent.iter().any(|node| why.operations.contains(&node.first)))
     }
 }
 
