@@ -14,10 +14,14 @@ use crate::workbench::world::World;
 
 impl Results {
     /// Removes the anomalies that the final phase could have disproved, such as lost values that are still in transit.
-    pub(super) fn discard_provisional_anomalies(&mut self, world: &World) {
-        if world.workload().final_phase().is_some() && !self.finding.keep_certain_anomalies() {
+    ///
+    /// Returns the checker's verdict without them.
+    pub(super) fn discard_provisional_anomalies(&mut self, world: &World) -> Verdict {
+        let can_change = self.finding.verdict() != Verdict::Valid && world.workload().final_phase().is_some();
+        if can_change && !self.finding.keep_certain_anomalies() {
             self.finding = Box::new(Discarded::new(&*self.finding));
         }
+        self.finding.verdict()
     }
 
     /// Makes a test that a limit has ended invalid, if it has an anomaly that no missing event can explain.
@@ -27,10 +31,9 @@ impl Results {
         let Some(Failure { kind: FailureKind::Limit(_), node, at, reason, .. }) = world.failure() else {
             return false;
         };
-        if self.finding.verdict() == Verdict::Invalid {
-            self.discard_provisional_anomalies(world);
-        }
-        if self.finding.verdict() != Verdict::Invalid {
+        if self.finding.verdict() != Verdict::Invalid
+            || self.discard_provisional_anomalies(world) != Verdict::Invalid
+        {
             return false;
         }
         self.judge_incomplete(world);
@@ -47,10 +50,7 @@ impl Results {
 
     /// Sets the reasons and the verdict of a test that has [stopped](World::stop_if) at a certain failure.
     pub(super) fn judge_stopped(&mut self, world: &World) {
-        if self.finding.verdict() == Verdict::Invalid {
-            self.discard_provisional_anomalies(world);
-        }
-        if self.finding.verdict() != Verdict::Invalid {
+        if self.discard_provisional_anomalies(world) != Verdict::Invalid {
             self.finding = Box::new(Discarded::new(&*self.finding));
         }
 
@@ -80,10 +80,7 @@ impl Results {
         self.stats.without_success.clear();
         self.stats.verdict = Verdict::Unknown;
 
-        if self.finding.verdict() != Verdict::Valid {
-            self.discard_provisional_anomalies(world);
-        }
-
+        self.discard_provisional_anomalies(world);
         self.set_reasons_of_unfinished_test();
 
         self.logged = Logged::of(world, None, &self.names);

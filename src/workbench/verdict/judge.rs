@@ -20,8 +20,7 @@ impl Results {
     pub(super) fn judge(&mut self, world: &World, mut checked: Verdict) {
         let purpose = self.purpose;
         if checked == Verdict::Invalid && world.lacks_final_reads() {
-            self.discard_provisional_anomalies(world);
-            checked = self.finding.verdict();
+            checked = self.discard_provisional_anomalies(world);
         }
         let are_values_late = self.excuse_by_machine(world);
 
