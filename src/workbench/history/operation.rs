@@ -77,6 +77,14 @@ impl Outcome {
         }
     }
 
+    /// The reason of a `fail` or `info`. A timeout has none.
+    pub(crate) const fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Fail(reason) | Self::Info(reason) => Some(reason),
+            _ => None,
+        }
+    }
+
     pub(crate) const fn value_mut(&mut self) -> Option<&mut Data> {
         match self {
             Self::Ok(value) => Some(value),

@@ -268,7 +268,7 @@ impl Outcome {
             cut_short: cut_short.map(str::to_owned),
             workload: Checked {
                 name: world.workload().name().to_owned(),
-                valid: verdict_json(results.finding.verdict()),
+                valid: results.finding.verdict().json(),
                 details: results.finding.json(),
             },
             failure: results.failure.as_ref().map(|failure| ended(report, failure)),
@@ -304,7 +304,7 @@ impl Outcome {
             version: Some(VERSION),
             cut_short: Some(mistake.problem.clone()),
             program_error: Some(mistake.clone()),
-            figures: Map::from_iter([("valid".to_owned(), verdict_json(Verdict::Unknown))]),
+            figures: Map::from_iter([("valid".to_owned(), Verdict::Unknown.json())]),
             ..Self::default()
         }
     }
@@ -337,7 +337,7 @@ impl Outcome {
         json["passed"] = self.is_passed().into();
         if let Some(gap) = self.blocking_gap() {
             json["verdict"] = self.status().name().into();
-            json["valid"] = verdict_json(self.status().verdict());
+            json["valid"] = self.status().verdict().json();
             json["explanations"] = [gap.line()].iter().chain(&self.explanations).cloned().collect();
         }
         json
@@ -406,7 +406,7 @@ fn figures(report: &Report<'_>, status: Status) -> Map<String, Value> {
     let settings = world.settings();
     let figures = json!({
         "messenger_version": env!("CARGO_PKG_VERSION"),
-        "valid": verdict_json(status.verdict()),
+        "valid": status.verdict().json(),
         "experiment": results.experiment,
         "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
         "stats": stats_json(&results.stats),
@@ -440,14 +440,6 @@ fn wrong_operations(report: &Report<'_>) -> Vec<usize> {
     report.results.offending(report.world.history()).into_iter().take(LISTED_MAX).collect()
 }
 
-pub(crate) fn verdict_json(verdict: Verdict) -> Value {
-    match verdict {
-        Verdict::Valid => json!(true),
-        Verdict::Unknown => json!("unknown"),
-        Verdict::Invalid => json!(false),
-    }
-}
-
 fn ended(report: &Report<'_>, failure: &Failure) -> Ended {
     Ended {
         node: format!("n{}", failure.node),
@@ -473,7 +465,7 @@ fn protocol_error_json(error: &Failure) -> Value {
 fn stats_json(stats: &Stats) -> Value {
     let by_kind: Map<_, _> =
         stats.kinds.iter().map(|(kind, counts)| (kind.clone(), counts_json(counts))).collect();
-    json!({"valid": verdict_json(stats.verdict), "all": counts_json(&stats.all), "by_kind": by_kind})
+    json!({"valid": stats.verdict.json(), "all": counts_json(&stats.all), "by_kind": by_kind})
 }
 
 fn counts_json(counts: &Counts) -> Value {

@@ -38,7 +38,7 @@ impl Results {
     pub(super) fn add_flood(&mut self, world: &World) {
         let flood = world.waits().flood.as_ref();
         if world.failure().or(flood).is_some_and(|failure| failure.kind == FailureKind::Limit(STORM_LIMIT)) {
-            self.hops = hops::describe(world.journal(), &self.names);
+            self.hops = hops::describe(world, &self.names);
         }
         let Some(flood) = flood else { return };
 

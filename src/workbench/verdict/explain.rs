@@ -9,7 +9,7 @@ use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::stats::INVALID_IN_MAELSTROM;
 use crate::workbench::checker::{Verdict, kafka};
-use crate::workbench::text::format::{Seconds, counted};
+use crate::workbench::text::format::{Seconds, counted, list_at_most};
 use crate::workbench::workload::is_in_maelstrom;
 use crate::workbench::world::{Failure, UnexpectedReplies};
 
@@ -141,16 +141,13 @@ impl Results {
         let (unused, has_too_few_clients) = &self.unasked;
         unused.first()?;
 
-        let mut nodes: Vec<_> = unused.iter().take(LISTED_MAX).map(|node| format!("n{node}")).collect();
-        if unused.len() > LISTED_MAX {
-            nodes.push(format!("and {} more", unused.len() - LISTED_MAX));
-        }
+        let nodes = list_at_most(unused.iter().map(|node| format!("n{node}")), LISTED_MAX);
         let reason = if *has_too_few_clients {
             "there are more nodes than clients"
         } else {
             "there were fewer operations than clients"
         };
-        Some(format!("no client sent a request to {}: {reason}", nodes.join(" ")))
+        Some(format!("no client sent a request to {nodes}: {reason}"))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::note::{Note, Topic};
 use crate::time::Instant;
 use crate::workbench::environment::nemesis::{DiskEffect, Window};
-use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::world::World;
 
@@ -19,10 +19,7 @@ const ERRORS_MAX: usize = 5;
 pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
     let describe = |&index: &usize| {
         let probe = &world.history()[index];
-        let last = match &probe.outcome {
-            Outcome::Fail(error) | Outcome::Info(error) => format!(": {error}"),
-            _ => String::new(),
-        };
+        let last = probe.outcome.reason().map(|error| format!(": {error}")).unwrap_or_default();
         format!(
             "n{} did not recover: it served no request from {} to {}, although no fault was active; its last {} \
              failed{last}",
@@ -60,10 +57,7 @@ pub(super) fn refused_writes(world: &World, has_served: bool) -> Option<String> 
 fn describe_errors(writes: &[Invocation]) -> String {
     let mut nodes_by_error = BTreeMap::<&str, Vec<String>>::new();
     for write in writes {
-        let error = match &write.outcome {
-            Outcome::Fail(error) | Outcome::Info(error) => error.trim_end_matches(": "),
-            _ => "no response",
-        };
+        let error = write.outcome.reason().map_or("no response", |error| error.trim_end_matches(": "));
         nodes_by_error.entry(error).or_default().push(format!("n{}", write.node));
     }
     let errors = nodes_by_error

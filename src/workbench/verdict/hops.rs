@@ -3,9 +3,11 @@
 use std::cmp::Reverse;
 
 use super::calls::body::without_ids;
+use super::spread::between_servers;
 use crate::json::text::excerpt;
-use crate::workbench::environment::journal::{Entry, Journal};
+use crate::workbench::environment::journal::Entry;
 use crate::workbench::history::Names;
+use crate::workbench::world::World;
 
 /// Maximum hops that are shown.
 const HOPS_MAX: usize = 4;
@@ -14,10 +16,9 @@ const HOPS_MAX: usize = 4;
 const SEARCHED_MAX: usize = 1_000;
 
 /// Describes the hops that led to one of the last requests between nodes, the earliest first.
-pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
-    let entries = journal.entries();
-    let last = between_nodes(entries).find(|entry| entry.parse_header().in_reply_to.is_none());
-    let mut hops: Vec<_> = std::iter::successors(last, |hop| cause(hop, entries)).take(HOPS_MAX).collect();
+pub(super) fn describe(world: &World, names: &Names) -> Vec<String> {
+    let last = between_servers(world).rfind(|entry| entry.parse_header().in_reply_to.is_none());
+    let mut hops: Vec<_> = std::iter::successors(last, |hop| cause(hop, world)).take(HOPS_MAX).collect();
     if hops.len() < HOPS_MAX {
         return Vec::new();
     }
@@ -28,21 +29,17 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
     hops.into_iter().map(describe).collect()
 }
 
-/// The messages without a client, the latest first.
-fn between_nodes(entries: &[Entry]) -> impl Iterator<Item = &Entry> {
-    entries.iter().rev().filter(|entry| entry.is_between_servers())
-}
-
 /// Returns the latest of the most similar messages that the sender of `hop` had received.
 ///
 /// A node does not usually send a value back to where it came from, so a message from a third node comes first.
-fn cause<'a>(hop: &Entry, entries: &'a [Entry]) -> Option<&'a Entry> {
+fn cause<'a>(hop: &Entry, world: &'a World) -> Option<&'a Entry> {
     let fields = without_ids(&hop.body).unwrap_or_default();
     let equal_fields = |entry: &Entry| {
         let others = without_ids(&entry.body).unwrap_or_default();
         fields.iter().filter(|&(name, value)| others.get(name) == Some(value)).count()
     };
-    let received = between_nodes(&entries[..hop.index()])
-        .filter(|entry| entry.dest == hop.src && entry.has_arrived(hop.sent));
+    let received = between_servers(world)
+        .rev()
+        .filter(|entry| entry.id < hop.id && entry.dest == hop.src && entry.has_arrived(hop.sent));
     received.take(SEARCHED_MAX).min_by_key(|entry| (Reverse(equal_fields(entry)), entry.src == hop.dest))
 }

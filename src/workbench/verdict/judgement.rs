@@ -130,17 +130,11 @@ impl Judgement {
 
     /// The results as JSON.
     pub fn json(&self) -> serde_json::Value {
-        let valid = match self.decision().verdict() {
-            Verdict::Valid => serde_json::Value::Bool(true),
-            Verdict::Invalid => serde_json::Value::Bool(false),
-            Verdict::Unknown => "unknown".into(),
-        };
-
         let mut details = self.finding.json();
         self.names.restore(&mut details);
 
         let mut json = serde_json::json!({
-            "valid": valid,
+            "valid": self.decision().verdict().json(),
             "workload": self.workload,
             "anomalies": self.finding.anomalies(),
             "not": self.finding.refuted(),

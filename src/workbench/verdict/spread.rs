@@ -116,6 +116,6 @@ impl<'a> Spread<'a> {
 }
 
 /// The recorded messages between nodes and services.
-pub(super) fn between_servers(world: &World) -> impl Iterator<Item = &Entry> {
+pub(super) fn between_servers(world: &World) -> impl DoubleEndedIterator<Item = &Entry> {
     world.journal().entries().iter().filter(|entry| entry.is_between_servers())
 }

@@ -21,7 +21,6 @@ use super::{flamegraph, rounds, text};
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::checksums;
 use crate::workbench::report::files::write_texts;
-use crate::workbench::report::outcome::verdict_json;
 use crate::workbench::text::format::thousands;
 
 pub(crate) struct Report<'a> {
@@ -85,7 +84,7 @@ impl<'a> Report<'a> {
             "node_count": self.settings.node_count(),
             "rounds": self.settings.rounds,
             "time_limit_ms": self.settings.time_limit.as_millis(),
-            "valid": verdict_json(self.verdict()),
+            "valid": self.verdict().json(),
             "verdict": self.verdict().name(),
         });
         match &self.outcome {
