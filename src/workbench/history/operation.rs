@@ -191,6 +191,11 @@ impl Invocation {
         self.error != Some(ErrorKind::NotSent)
     }
 
+    /// The code of the error with which the node has responded.
+    pub(crate) const fn error_code(&self) -> Option<ErrorCode> {
+        if let Some(ErrorKind::Code(code)) = self.error { Some(code) } else { None }
+    }
+
     /// Whether the operation completed before the test ended.
     pub fn is_complete(&self) -> bool {
         self.interval.completed < Instant::END

@@ -5,7 +5,7 @@ use super::gap_kind::GapKind;
 use super::reason::Purpose;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
-use crate::workbench::history::{ErrorKind, Invocation, never_sent};
+use crate::workbench::history::{Invocation, never_sent};
 use crate::workbench::world::World;
 use crate::workbench::world::origin::Extent;
 use crate::workbench::world::plan::Plan;
@@ -76,7 +76,7 @@ fn is_idle(world: &World) -> bool {
 fn has_result(invocation: &Invocation) -> bool {
     invocation.answer().is_some()
         || matches!(
-            invocation.error,
-            Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED))
+            invocation.error_code(),
+            Some(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED)
         )
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::text::number::IDENTIFYING_MIN;
+use crate::workbench::text::number::{IDENTIFYING_MIN, digit_runs};
 use crate::workbench::world::World;
 
 /// The path of a value from its client to the node that got it last.
@@ -55,9 +55,7 @@ impl<'a> Spread<'a> {
         messages.sort_by_key(|(arrived, _)| *arrived);
         let mut useful = BTreeSet::new();
         for (arrived, entry) in messages {
-            for number in
-                entry.body.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok())
-            {
+            for number in digit_runs(&entry.body).filter_map(|digits| digits.parse().ok()) {
                 if let Some((_, arrivals)) = known.get_mut(&number)
                     && !arrivals.contains_key(&entry.dest)
                     && arrivals.get(&entry.src).is_some_and(|(since, _)| *since <= entry.sent)

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use crate::wire::error::ErrorCode;
 use crate::workbench::environment::journal::Entry;
 
 /// The fields of a body, without `msg_id` and `in_reply_to`. Returns `None` if the body is no object.
@@ -14,6 +15,10 @@ pub(crate) fn without_ids(body: &str) -> Option<Map<String, Value>> {
 /// The body without its ids, which a retry repeats.
 pub(crate) fn content(entry: &Entry) -> String {
     Value::from(without_ids(&entry.body)).to_string()
+}
+
+pub(crate) fn code(error: &Entry) -> Option<ErrorCode> {
+    field(error, "code")?.as_i64().map(ErrorCode)
 }
 
 /// A field of the body of a message.

@@ -9,7 +9,7 @@ use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Interval;
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::verdict::calls::body::{content, field};
+use crate::workbench::verdict::calls::body::{code, content};
 use crate::workbench::verdict::calls::{CallIndex, LazyIndex};
 use crate::workbench::world::{EndedRequest, RequestEnd, World};
 
@@ -161,9 +161,7 @@ impl Call {
         let arrival = response.and_then(Entry::arrival);
         let error = response.filter(|response| arrival.is_some() && index.is_error(response.index()));
         // An error without a code counts as a crash.
-        let code = error.map(|error| {
-            field(error, "code").and_then(|code| code.as_i64()).map_or(ErrorCode::CRASH, ErrorCode)
-        });
+        let code = error.map(|error| code(error).unwrap_or(ErrorCode::CRASH));
         let ended = arrival.unwrap_or(Instant::END);
         let operation = index.operation(message).filter(|of| of.is_certain).map(|of| of.operation);
         (code.is_some() || ended >= entry.sent + TIMEOUT_MIN).then_some(Self {
@@ -190,7 +188,12 @@ pub(super) fn has_calls(world: &World, node: usize) -> bool {
 /// Whether the node of a request still works for its hung requests, and a service refuses its changing attempts.
 ///
 /// A correct node can lose each race for a key until its client has timed out, and then need not respond.
-pub(super) fn is_contending(world: &World, index: LazyIndex<'_>, first: &EndedRequest) -> bool {
+pub(super) fn is_contending(
+    world: &World,
+    index: LazyIndex<'_>,
+    first: &EndedRequest,
+    is_last: bool,
+) -> bool {
     if !world.has_calls_to_services() {
         return false;
     }
@@ -206,14 +209,12 @@ pub(super) fn is_contending(world: &World, index: LazyIndex<'_>, first: &EndedRe
         index.operation(call.index()).is_none_or(|of| world.history()[of.operation].has_timed_out())
     });
     // A request that waits for a lock repeats one attempt in vain.
-    let by_type = world.requests_by_type();
     let can_wait = |request: &&EndedRequest| {
         request.node == first.node && request.end == RequestEnd::Timeout && request.interval.invoked >= since
     };
-    let hung = by_type.failed.iter().filter(can_wait).count();
+    let hung = world.requests_by_type().failed.iter().filter(can_wait).count();
     let attempts: BTreeSet<_> = of_hung.iter().map(|call| content(call)).collect();
     // If requests of the type succeed later, they can have lost more races than the hung ones.
-    let is_last = by_type.latest_success(first).is_none_or(|at| at < since);
     attempts.len() > hung.max(world.settings().workers.div_ceil(world.settings().nodes))
         && (of_hung.len() > of_others.len() || !is_last)
 }

@@ -92,7 +92,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
             && (by_type.precedes_late_response(request)
                 || *contends
                     .entry((node, kind, is_last))
-                    .or_insert_with(|| is_contending(world, index, request)))
+                    .or_insert_with(|| is_contending(world, index, request, is_last)))
         {
             Cause::Slow
         } else if *is_starved

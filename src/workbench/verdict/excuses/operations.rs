@@ -36,16 +36,13 @@ pub(in crate::workbench::verdict) fn excuses_of_operations(
                 && final_conflicts > settings.workers * FINAL_ATTEMPTS as usize;
             if is_retry { Excuse::Retry } else { Excuse::State }
         };
-        let code = match invocation.error {
-            Some(ErrorKind::Code(code)) if DATA_CODES.contains(&code) && code != Code::ABORT => {
-                return Some(of_data());
-            }
-            Some(ErrorKind::Code(code)) => Some(code),
-            Some(ErrorKind::Malformed) => return None,
-            _ => None,
-        };
+        let code = invocation.error_code();
+        if code.is_some_and(|code| DATA_CODES.contains(&code) && code != Code::ABORT) {
+            return Some(of_data());
+        }
         let is_wrong = code.is_some_and(|code| is_wrong_code(code) || code == Code::NODE_NOT_FOUND);
-        if (is_wrong && matches!(invocation.outcome, Outcome::Fail(_)))
+        if invocation.error == Some(ErrorKind::Malformed)
+            || (is_wrong && matches!(invocation.outcome, Outcome::Fail(_)))
             || calls.as_ref().is_some_and(|calls| calls.has_ignored(node, interval))
         {
             return None;

@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use super::errors::{quote, shortened, times};
 use super::{Judgement, evidence};
+use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::client_order::Ties;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{ErrorKind, Invocation, Names};
+use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::recorded_error;
 use crate::workbench::text::format::{counted, list, printable};
 use crate::workbench::text::pattern::pattern;
@@ -101,10 +102,9 @@ fn describe_errors<'a>(file: impl Iterator<Item = &'a Invocation>, names: &Names
 }
 
 /// Returns the code and the words of an error. An error that is a list or map has no words, so its whole text counts.
-fn group_key(invocation: &Invocation, text: &str) -> (Option<i64>, String) {
-    let code = if let Some(ErrorKind::Code(code)) = invocation.error { Some(code.0) } else { None };
+fn group_key(invocation: &Invocation, text: &str) -> (Option<ErrorCode>, String) {
     let words = pattern(text);
-    (code, if words.is_empty() { shortened(text) } else { words })
+    (invocation.error_code(), if words.is_empty() { shortened(text) } else { words })
 }
 
 /// Errors that differ only in their values, each with its operation. The earliest is the first.

@@ -7,7 +7,6 @@ use super::reason::Why;
 use super::unique::Unique;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::question::Mark;
-use crate::workbench::history::ErrorKind;
 
 /// Maximum failed adds for the explanation of a sum. Each one can take a pass over the journal.
 const FAILED_MAX: usize = 200;
@@ -48,7 +47,7 @@ fn refused_too_early(
     number: Option<Unique<'_>>,
     read: usize,
 ) -> Option<Why> {
-    let Some(ErrorKind::Code(_)) = evidence.operation(write)?.error else { return None };
+    evidence.operation(write)?.error_code()?;
     let (request, arrived) = evidence.request(write)?;
     let refusal = request.response?;
 

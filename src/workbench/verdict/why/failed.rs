@@ -10,7 +10,6 @@ use crate::json::text::excerpt;
 use crate::time::Instant;
 use crate::workbench::checker::question::Missed;
 use crate::workbench::environment::journal::Entry;
-use crate::workbench::history::ErrorKind;
 
 const KNOWN_TYPES: &str = "use a type of request that the service has: `messenger help services` lists them";
 const TIMEOUT_AND_RETRY: &str =
@@ -20,7 +19,7 @@ pub(super) fn why(evidence: &Evidence<'_>, operation: usize) -> Option<Why> {
     let (request, arrived) = evidence.request(operation)?;
     let invocation = evidence.operation(operation)?;
     // A node waits in vain for an ignored call, so it responds with an indeterminate error, or not at all.
-    let has_waited = !matches!(invocation.error, Some(ErrorKind::Code(code)) if code.is_definite());
+    let has_waited = invocation.error_code().is_none_or(|code| !code.is_definite());
     let is_own = |call: &&Entry| {
         call.src == request.request.dest
             && evidence.index.operation(call.index()).is_none_or(|of| of.operation == operation)

@@ -2,8 +2,6 @@
 //!
 //! A call belongs to a log only if its key has the number of that log, and if its time and its values fit the send.
 
-use serde_json::Value;
-
 use super::calls::Call;
 use super::evidence::Evidence;
 use super::reason::{AWAIT_SUCCESS, Why};
@@ -11,7 +9,8 @@ use super::service::{Effect, Exchange};
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::question::{Missed, Question};
-use crate::workbench::verdict::calls::body::field;
+use crate::workbench::text::number::digit_runs;
+use crate::workbench::verdict::calls::body::{code, field};
 
 const END_POLL: &str = "end a poll at the first offset whose message is not stored yet";
 
@@ -73,7 +72,7 @@ fn unwritten(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
         read.effect == Effect::Read && read.place() == stored.place() && is_during(read, poll)
     });
     let (early, late): (Vec<_>, Vec<_>) = reads.partition(|read| read.response.id < stored.response.id);
-    let read = early.into_iter().find(|read| has_code(read, ErrorCode::KEY_DOES_NOT_EXIST))?;
+    let read = early.into_iter().find(|read| code(read.response) == Some(ErrorCode::KEY_DOES_NOT_EXIST))?;
 
     // A later read has to belong to another poll. Otherwise, this one can have had the message.
     let others = concurrent(evidence, poll).filter(|other| send.offsets_in(other).contains(offset));
@@ -121,7 +120,9 @@ fn refusal<'a>(evidence: &'a Evidence<'a>, send: &Sent<'_>) -> Option<&'a Exchan
         })
     };
     let refused = evidence.exchanges().iter().rfind(|cas| {
-        send.is_reserved_by(cas) && has_code(cas, ErrorCode::PRECONDITION_FAILED) && !is_commit(cas)
+        send.is_reserved_by(cas)
+            && code(cas.response) == Some(ErrorCode::PRECONDITION_FAILED)
+            && !is_commit(cas)
     })?;
 
     let node = refused.request.src;
@@ -153,21 +154,12 @@ fn is_during(exchange: &Exchange<'_>, served: &Call<'_>) -> bool {
         && exchange.response.has_arrived(served.responded())
 }
 
-fn has_code(exchange: &Exchange<'_>, code: ErrorCode) -> bool {
-    field(exchange.response, "code").as_ref().and_then(Value::as_i64) == Some(code.0)
-}
-
-/// Returns the runs of digits in a text such as `log-3.17`.
-fn numbers(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_ascii_digit())
-}
-
 fn has_digits(text: &str, number: &str) -> bool {
-    numbers(text).any(|found| found == number)
+    digit_runs(text).any(|found| found == number)
 }
 
 /// Whether a key has the number of a log, and after it an offset.
 fn has_both(key: &str, log: &str, offset: &str) -> bool {
-    let mut numbers = numbers(key);
+    let mut numbers = digit_runs(key);
     numbers.any(|found| found == log) && numbers.any(|found| found == offset)
 }
