@@ -10,7 +10,7 @@ use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
-use crate::workbench::workload::{UnknownCause, lin_kv, reads_after_probes};
+use crate::workbench::workload::{lin_kv, reads_after_probes};
 use crate::workbench::world::World;
 
 impl Results {
@@ -26,7 +26,7 @@ impl Results {
 
         let mut reasons = self.reasons_of_nodes();
         if self.failure.is_none() {
-            reasons.extend(self.reason_of_checker(checked).filter(|_| !are_values_late));
+            reasons.extend(Reason::of_checker(checked, &*self.finding).filter(|_| !are_values_late));
             reasons.extend(self.reasons_of_counts());
             self.put_hung_writes_first(world, &mut reasons);
             // Any other failure says more, and can be the cause of the refusals.
@@ -139,17 +139,6 @@ impl Results {
             reasons.extend(self.unread.first().map(|(_, kind)| Reason::Unread(kind)));
         }
         reasons
-    }
-
-    fn reason_of_checker(&self, checked: Verdict) -> Option<Reason> {
-        match checked {
-            Verdict::Valid => None,
-            Verdict::Invalid => Some(Reason::Anomaly),
-            Verdict::Unknown => Some(match self.finding.unknown_cause() {
-                UnknownCause::NothingToCheck => Reason::NothingChecked,
-                UnknownCause::Undecided => Reason::Undecided,
-            }),
-        }
     }
 
     /// A recorded history needs no successes, because its faults are unknown.

@@ -9,7 +9,7 @@ use crate::workbench::checker::question::Question;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{counted, share};
-use crate::workbench::workload::{Headline, UnknownCause};
+use crate::workbench::workload::Headline;
 use crate::workbench::world::World;
 
 /// The name of an anomaly whose checker has no names of its own.
@@ -64,14 +64,13 @@ impl Judgement {
             headline.map_or(WRONG_RESULT, |headline| headline.name)
         } else {
             lines.add(Kind::Note, self.explain());
-            if self.verdict == Verdict::Valid {
+            let Some(name) =
+                Reason::of_checker(self.verdict, &*self.finding).and_then(|reason| reason.name())
+            else {
                 return (None, lines);
-            }
+            };
             lines.make_first_main();
-            match self.finding.unknown_cause() {
-                UnknownCause::NothingToCheck => NOTHING_CHECKED,
-                UnknownCause::Undecided => "undecided",
-            }
+            name
         };
         (Some(name), lines.finish(help_for_recording(name, self.verdict, self.workload)))
     }

@@ -3,6 +3,7 @@
 use super::requirement::Violation;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::requirement::Requirement;
+use crate::workbench::workload::{Finding, UnknownCause};
 
 /// A reason why a test is not valid. The fields of [`Results`](super::Results) have its details.
 ///
@@ -66,6 +67,16 @@ enum Source {
 }
 
 impl Reason {
+    /// Returns the reason for the verdict on a history alone.
+    pub(super) fn of_checker(checked: Verdict, finding: &dyn Finding) -> Option<Self> {
+        match (checked, finding.unknown_cause()) {
+            (Verdict::Valid, _) => None,
+            (Verdict::Invalid, _) => Some(Self::Anomaly),
+            (Verdict::Unknown, UnknownCause::NothingToCheck) => Some(Self::NothingChecked),
+            (Verdict::Unknown, UnknownCause::Undecided) => Some(Self::Undecided),
+        }
+    }
+
     /// Returns the best verdict of a test with this reason, its name in the catalog, and its source.
     ///
     /// Some reasons have no name here, because it depends on their details.
