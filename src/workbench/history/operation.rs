@@ -196,6 +196,11 @@ impl Invocation {
         if let Some(ErrorKind::Code(code)) = self.error { Some(code) } else { None }
     }
 
+    /// Whether the node has refused the operation because its key has another value, or none.
+    pub(crate) const fn is_mismatch(&self) -> bool {
+        matches!(self.error_code(), Some(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED))
+    }
+
     /// Whether the operation completed before the test ended.
     pub fn is_complete(&self) -> bool {
         self.interval.completed < Instant::END

@@ -3,7 +3,6 @@
 use super::gap::Gap;
 use super::gap_kind::GapKind;
 use super::reason::Purpose;
-use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::{Invocation, never_sent};
 use crate::workbench::world::World;
@@ -74,9 +73,5 @@ fn is_idle(world: &World) -> bool {
 
 /// Whether an operation succeeded, or failed because of the value of its key.
 fn has_result(invocation: &Invocation) -> bool {
-    invocation.answer().is_some()
-        || matches!(
-            invocation.error_code(),
-            Some(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED)
-        )
+    invocation.answer().is_some() || invocation.is_mismatch()
 }

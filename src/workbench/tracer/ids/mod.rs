@@ -14,6 +14,7 @@ use std::rc::Rc;
 use nix::unistd::Pid;
 
 use super::ptrace::procfs::state_letter;
+use crate::workbench::text::number::digit_runs;
 
 /// No real id is higher.
 pub(super) const REAL_MAX: i32 = 1 << 22;
@@ -158,8 +159,7 @@ impl Ids {
         let mut table = self.0.borrow_mut();
         let has_id = |path: &&Path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            name.split(|c: char| !c.is_ascii_digit())
-                .any(|id| id.parse().is_ok_and(|id| table.real.contains_key(&id)))
+            digit_runs(&name).any(|id| id.parse().is_ok_and(|id| table.real.contains_key(&id)))
         };
         if let Some(named) = path.ancestors().filter(has_id).last()
             && table.files.len() < FILES_MAX

@@ -29,7 +29,7 @@ use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question}
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, Invocation, Names, Operation, Outcome};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 
 const KEY: Field = Field::new("key", Integer, "the register", "5");
 
@@ -255,13 +255,7 @@ fn failed_overwrite(anomaly: &Anomaly, history: &[Invocation]) -> Option<Registe
     let (reader, missed) = (&anomaly.operation, anomaly.missed_write()?);
     let seen = reader.needs()?;
     // Most histories have many failed comparisons with each value.
-    let is_mismatch = |invocation: &&Invocation| {
-        matches!(
-            invocation.error,
-            Some(ErrorKind::Code(ErrorCode::PRECONDITION_FAILED | ErrorCode::KEY_DOES_NOT_EXIST))
-        )
-    };
-    history.iter().filter(|invocation| !is_mismatch(invocation)).filter_map(register_operation).rfind(
+    history.iter().filter(|invocation| !invocation.is_mismatch()).filter_map(register_operation).rfind(
         |write| {
             (write.key, write.writes(), write.completion) == (reader.key, Some(seen), Completion::Fail)
                 && write.interval.invoked <= reader.interval.completed

@@ -5,7 +5,7 @@ use super::operations::{operations_and_initial, register_operation};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::linearizable::{Action, RegisterOperation, refusal};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
+use crate::workbench::history::{Invocation, Names, Outcome};
 
 /// Describes a refusal that contradicts the other results of a linearizable history.
 ///
@@ -52,7 +52,7 @@ fn statement(invocation: &Invocation) -> Option<RegisterOperation> {
 /// Returns the code of a failed operation. A history of Maelstrom has only its name.
 fn error_code(invocation: &Invocation) -> Option<ErrorCode> {
     let Outcome::Fail(reason) = &invocation.outcome else { return None };
-    if let Some(ErrorKind::Code(code)) = invocation.error {
+    if let Some(code) = invocation.error_code() {
         return Some(code);
     }
     // A pair without a text, such as `[:precondition-failed nil]`, is read as JSON.

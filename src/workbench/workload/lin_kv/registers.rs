@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::operations::{cas, read, register_operation, write};
-use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::linearizable::Action;
 use crate::workbench::environment::settings::{SearchOptions, Settings};
-use crate::workbench::history::{ErrorKind, Invocation, Operation};
+use crate::workbench::history::{Invocation, Operation};
 use crate::workbench::workload::contract::{Generator, GeneratorContext};
 
 /// Maximum processes of a key. Each process can end with an indeterminate operation, which makes the search harder.
@@ -125,11 +124,7 @@ impl Generator for Registers {
         let is_cas = matches!(operation.action, Action::Cas { .. });
         let key = &mut self.keys[client / self.group_size];
         // A node can also return error 22 for a missing key.
-        let is_refused = matches!(
-            invocation.error,
-            Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED))
-        );
-        self.has_missed_key |= is_cas && is_refused && operation.key != key.name;
+        self.has_missed_key |= is_cas && invocation.is_mismatch() && operation.key != key.name;
         if operation.completion != Completion::Ok {
             return;
         }

@@ -170,7 +170,7 @@ impl Clients {
         let ended = &self.operations.history[invocation];
         // The node responded with an error such as `timeout`. The driver checks whether the cost of
         // messages in virtual time can have caused it. The earliest start covers the most cost.
-        if matches!(ended.error, Some(ErrorKind::Code(_))) && !is_served(ended) {
+        if ended.error_code().is_some() && !is_served(ended) {
             let earliest = self.refused.entry(ended.operation.f).or_insert(Instant::END);
             *earliest = ended.interval.invoked.min(*earliest);
         }
