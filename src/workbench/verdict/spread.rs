@@ -49,7 +49,6 @@ impl<'a> Spread<'a> {
             }
         }
 
-        let journal = world.journal();
         let mut messages: Vec<_> =
             between_servers(world).filter_map(|entry| Some((*entry.received.first()?, entry))).collect();
         messages.sort_by_key(|(arrived, _)| *arrived);
@@ -67,11 +66,7 @@ impl<'a> Spread<'a> {
         }
 
         // A full journal lacks the later messages, so only the values of its first half count.
-        let until = if journal.is_complete() {
-            Instant::END
-        } else {
-            Instant::from_micros(journal.entries().last()?.sent.as_micros() / 2)
-        };
+        let until = Instant::from_micros(world.journal().recorded_until().as_micros() / 2);
         let mut values = Vec::new();
         for (value, (index, arrivals)) in known {
             let add = &world.history()[index];

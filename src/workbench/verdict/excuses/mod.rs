@@ -75,7 +75,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
 
     let mut cause = |request: &EndedRequest, is_last: bool| {
         let (&EndedRequest { node, kind, interval, .. }, code) = (request, request.error_code());
-        let is_recorded = is_recorded(world, interval.completed);
+        let is_recorded = interval.completed < world.journal().recorded_until();
         if is_refusal(world, request) {
             Cause::Refusal
         } else if code.is_some_and(is_wrong_code)
@@ -131,7 +131,6 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
 /// These are its active faults, its refusals and its failed calls.
 pub(super) fn times_of_setbacks(world: &World, index: &CallIndex) -> BTreeMap<usize, Spans> {
     let calls = FailedCalls::of(world, index);
-    let unrecorded = world.journal().entries().last().filter(|_| !world.journal().is_complete());
     let of_node = |node| {
         let is_chosen = |request: &&EndedRequest| {
             request.node == node && (is_refusal(world, request) || may_refer_to_leader(world, request))
@@ -139,7 +138,7 @@ pub(super) fn times_of_setbacks(world: &World, index: &CallIndex) -> BTreeMap<us
         let refusals = world.requests_by_type().failed.iter().filter(is_chosen);
         let refusals = refusals
             .map(|refused| (refused.interval.invoked, refused.interval.completed + reaction_time(world)));
-        let unrecorded = unrecorded.filter(|_| has_calls(world, node)).map(|last| (last.sent, Instant::END));
+        let unrecorded = has_calls(world, node).then(|| (world.journal().recorded_until(), Instant::END));
         (node, active_times(world, node).chain(refusals).chain(calls.times(node)).chain(unrecorded).collect())
     };
     world.settings().node_numbers().map(of_node).collect()
@@ -165,9 +164,4 @@ fn has_socket_calls(world: &World) -> bool {
         || waits.has_outside_connection
         || !waits.outside_peers.is_empty()
         || (waits.uses_sockets && has_traffic())
-}
-
-/// Whether the journal has all messages up to this time.
-fn is_recorded(world: &World, at: Instant) -> bool {
-    world.journal().is_complete() || world.journal().entries().last().is_some_and(|last| at < last.sent)
 }
