@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::errors::times;
 use super::note::{Note, Topic};
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::text::format::counted;
@@ -54,8 +55,7 @@ impl fmt::Display for KindEffect {
         let name = fault.name();
         match count {
             0 => write!(f, "{name} did not occur"),
-            1 => write!(f, "{name} (once): {}", fault.describe_effect(effect, delayed_segments)),
-            _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect, delayed_segments)),
+            _ => write!(f, "{name} ({}): {}", times(count), fault.describe_effect(effect, delayed_segments)),
         }?;
         if missed_writes > 0 {
             write!(

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::errors::{quote, shortened, times};
-use super::{Judgement, evidence};
+use super::{Judgement, Reason, evidence};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::client_order::Ties;
@@ -14,7 +14,7 @@ use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::recorded_error;
 use crate::workbench::text::format::{counted, list, printable};
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::workload::{UnknownCause, Workload};
+use crate::workbench::workload::Workload;
 
 /// Maximum number of groups of errors that are described. The errors of the others are counted.
 const LISTED_MAX: usize = 5;
@@ -63,9 +63,7 @@ impl Judgement {
 
         Ties::Ordered.set(history);
         let mut ordered = check(history);
-        if ordered.finding.verdict() != Verdict::Unknown
-            || ordered.finding.unknown_cause() != UnknownCause::Undecided
-        {
+        if Reason::of_checker(ordered.finding.verdict(), &*ordered.finding) != Some(Reason::Undecided) {
             return ordered;
         }
 
