@@ -91,8 +91,8 @@ fn some_read_has_to_show_a_write_of_another_node() {
     let mut history = final_reads(1, &["null"; KEYS_MIN]);
     assert_eq!(
         judge(ReplicatesWrites, history.clone()),
-        "writes are not replicated: no read returned a write of another node; n0 at 2.000 s acknowledged a write of 2 to \
-         key 0, and n1 at 3.000 s read null"
+        "writes are not replicated: no read returned a committed write of another node; n0 at 2.000 s acknowledged a write \
+         of 2 to key 0, and n1 at 3.000 s read null"
     );
     history.insert(1, Invocation { node: 1, ..txn("r", &["1"]) });
     assert_eq!(judge(ReplicatesWrites, history), "");
@@ -108,7 +108,7 @@ fn the_read_of_a_failed_write_shows_no_replication() {
 }
 
 #[test]
-fn an_earlier_write_without_a_success_hides_no_lack() {
+fn an_earlier_write_without_a_success_hides_no_violation() {
     let after = |outcome, reads| [vec![Invocation { outcome, ..txn("w", &["7"; KEYS_MIN]) }], reads].concat();
     for outcome in [Outcome::Fail("aborted".into()), Outcome::Info("timeout".into())] {
         let history = after(outcome, final_reads(1, &["null"; KEYS_MIN]));
@@ -126,7 +126,7 @@ fn one_direction_is_not_enough() {
     let judge_keys =
         |keys| judge(ReplicatesWrites, [&one_direction, &final_reads(1, &vec!["null"; keys])[..]].concat());
     assert_eq!(judge_keys(KEYS_OF_DIRECTION_MIN - 1), "");
-    assert!(judge_keys(KEYS_OF_DIRECTION_MIN).contains("no read at n1 returned a write of n0"));
+    assert!(judge_keys(KEYS_OF_DIRECTION_MIN).contains("no read at n1 returned a committed write of n0"));
 }
 
 #[test]

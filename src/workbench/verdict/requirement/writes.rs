@@ -51,9 +51,8 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
         );
     }
 
-    let reads = final_reads(test.history, &writes, |writes, read| {
-        writes.iter().rfind(|write| write.result() == Completion::Ok && write.is_before(read))
-    });
+    let reads =
+        final_reads(test.history, &writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
     all_and_by_node(reads, |read| read.transaction.node).into_iter().find_map(|(place, reads)| {
         let missed: Vec<_> = reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
         let needs_keys = test.is_drawn || !place.is_empty();
@@ -86,7 +85,7 @@ pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
         first.violation(format!("writes are not replicated: {finding}; {}", first.describe(test)), test)
     };
     if directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
-        return Some(violation(&reads[0], "no read returned a write of another node"));
+        return Some(violation(&reads[0], "no read returned a committed write of another node"));
     }
 
     let mut by_direction = BTreeMap::<_, Vec<_>>::new();
@@ -96,7 +95,7 @@ pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
     let ((source, reader), reads) = by_direction.iter().find(|(direction, reads)| {
         !directions.contains(direction) && count_keys(*reads) >= KEYS_OF_DIRECTION_MIN
     })?;
-    Some(violation(&reads[0], &format!("no read at n{reader} returned a write of n{source}")))
+    Some(violation(&reads[0], &format!("no read at n{reader} returned a committed write of n{source}")))
 }
 
 fn count_keys<'a>(reads: impl IntoIterator<Item = &'a FinalRead<'a>>) -> usize {
@@ -145,20 +144,18 @@ impl Write<'_> {
         !faults.overlap(invoked, completed + REPLICATION_TIME)
     }
 
-    /// Whether the node of another transaction acknowledged or refused this write before that transaction began.
+    /// Whether the node of another transaction acknowledged this write before that transaction began.
     fn is_before(&self, other: &Invocation) -> bool {
         let Invocation { node, interval, .. } = self.transaction;
-        self.result() != Completion::Info
-            && *node == other.node
-            && interval.completed < other.interval.invoked
+        self.result() == Completion::Ok && *node == other.node && interval.completed < other.interval.invoked
     }
 }
 
 impl FinalRead<'_> {
-    /// Whether the read has no written value, or a value that its node has overwritten. `writes` are those of its key.
+    /// Whether the read has no written value, a failed one, or one that its node has overwritten. `writes` are those of its key.
     fn misses_last_write(&self, writes: &[Write<'_>]) -> bool {
         let shown = writes.iter().find(|write| Some(write.value) == self.value);
-        shown.is_none_or(|write| write.is_before(self.last.transaction))
+        shown.is_none_or(|write| write.result() == Completion::Fail || write.is_before(self.last.transaction))
     }
 
     fn violation(&self, sentence: String, test: Observed<'_>) -> Violation {
