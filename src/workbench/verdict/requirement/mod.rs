@@ -75,8 +75,9 @@ impl Results {
         requirements: Requirements,
         is_drawn: bool,
     ) -> Option<(Requirement, Violation)> {
-        // No fault has hindered nodes that sent each other no message.
-        let faults = &world.faults().iter().filter(|_| !self.is_isolated).map(Window::span).collect();
+        // Faults can cover all of a drawn test, so there they excuse only nodes that have sent a message.
+        let faults =
+            &world.faults().iter().filter(|_| !(is_drawn && self.is_isolated)).map(Window::span).collect();
         let test = Observed { history: world.history(), names: &self.names, faults, is_drawn };
         requirements.iter().find_map(|requirement| Some((requirement, test.judge(requirement)?)))
     }
