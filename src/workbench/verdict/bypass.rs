@@ -49,13 +49,16 @@ fn by_shared_file(world: &World) -> Option<String> {
 fn by_sockets(world: &World) -> Option<String> {
     let waits = world.waits();
     let window = first_network_fault(world)?;
-    // The system does not list a connection that was reset, so only the write shows it. A database can also carry that.
-    let shares_by_short_connections =
-        waits.has_ip_servers && !waits.has_outside_connection && has_write_outside_stdout(world, window.from);
+    // A program outside the test, such as a database, can also have carried the write.
+    let may_share_by_tcp =
+        waits.has_ip_sockets && !waits.has_outside_connection && has_write_outside_stdout(world, window.from);
     let seen = if waits.has_udp_socket {
         "a node has a UDP socket"
-    } else if waits.has_connected_nodes || shares_by_short_connections {
+    } else if waits.has_connected_nodes || (may_share_by_tcp && waits.has_short_connections) {
         "nodes connect to each other by sockets"
+    } else if may_share_by_tcp {
+        // The system does not list a connection that has ended with a reset.
+        "nodes have TCP sockets, and no message on stdout carried their writes"
     } else if waits.has_unix_servers
         && !world.has_messages_between_nodes()
         && world.workload().final_phase().is_some()

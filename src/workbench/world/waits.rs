@@ -28,7 +28,7 @@ pub(crate) struct Waits {
     /// Whether a connection to the port of a node has ended in real time. The system does not show who opened it.
     pub(crate) has_short_connections: bool,
     /// Whether several nodes in real time had TCP or UDP sockets.
-    pub(crate) has_ip_servers: bool,
+    pub(crate) has_ip_sockets: bool,
     /// Whether several nodes in real time had Unix sockets with an address.
     pub(crate) has_unix_servers: bool,
     /// The ports of the nodes' connections that had ended at the first look in real time.

@@ -139,7 +139,7 @@ fn sockets_bypass_a_fault_in_real_time_but_a_port_that_only_listens_does_not() {
     let Some(udp) = run("udp", 2) else { return };
     assert!(udp.contains("bypassed fault: a node has a UDP socket"), "{udp}");
     assert!(run("tcp", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
-    assert!(run("reset", 2).unwrap().contains("bypassed fault: nodes connect to each other"));
+    assert!(run("reset", 2).unwrap().contains("bypassed fault: nodes have TCP sockets"));
     assert!(run("own-port", 0).unwrap().contains("the ports of nodes had short connections"));
     run("stdout", 0);
 }

@@ -206,7 +206,7 @@ pub(crate) fn note_contact(nodes: &[Vec<i32>], waits: &mut Waits) {
     waits.has_outside_connection |= !all_peers.is_subset(&all_ports);
     waits.has_connected_nodes |= !all_peers.is_disjoint(&all_ports);
     if servers.len() > 1 {
-        waits.has_ip_servers = true;
+        waits.has_ip_sockets = true;
         // Those at the first look can be from an earlier program with the same port.
         let closed = Tables::of(&servers.into_iter().flatten().copied().map(Pid::from_raw).collect())
             .closed_connections();
