@@ -36,20 +36,19 @@ pub(super) fn count_operations(
     test: Option<&World>,
 ) -> stats::Stats {
     let operations: Vec<_> = counted_operations(history, workload, settings).collect();
-    let mut stats = stats::check(
-        &operations,
-        settings.availability,
-        excuses_of_operations(history, workload, settings, test),
-    );
-    if properties(workload).may_refuse_a_kind {
-        // A correct node can refuse each request of one kind. So a kind without a success makes the verdict
-        // unknown only if no operation at all succeeded, or if no request of the kind was sent.
-        let never_sent = never_sent(history);
-        stats.without_success.retain(|kind, verdict| {
-            *verdict = Verdict::Unknown;
-            stats.all.ok == 0 || never_sent.contains_key(&**kind)
-        });
-        stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
+    if !properties(workload).may_refuse_a_kind {
+        let excuse_of = excuses_of_operations(history, workload, settings, test);
+        return stats::check(&operations, settings.availability, excuse_of);
     }
+
+    // A correct node can refuse each request of one kind. So a kind without a success makes the verdict
+    // unknown only if no operation at all succeeded, or if no request of the kind was sent.
+    let mut stats = stats::check(&operations, settings.availability, |_| None);
+    let never_sent = never_sent(history);
+    stats.without_success.retain(|kind, verdict| {
+        *verdict = Verdict::Unknown;
+        stats.all.ok == 0 || never_sent.contains_key(&**kind)
+    });
+    stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
     stats
 }

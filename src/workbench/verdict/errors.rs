@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 
 use memchr::memmem::Finder;
+use serde::Deserialize;
 use serde_json::Value;
 
 use crate::json::text::beginning;
@@ -190,13 +191,24 @@ struct Error {
 impl Error {
     /// Returns `None` if the body has another type.
     fn parse(body: &str) -> Option<Self> {
-        let mut body = serde_json::from_str(body).ok().filter(|body: &Value| body["type"] == "error")?;
-        let text = match body["text"].take() {
+        #[derive(Deserialize)]
+        struct Body {
+            #[serde(rename = "type")]
+            kind: String,
+            #[serde(default)]
+            code: Value,
+            #[serde(default)]
+            text: Value,
+        }
+
+        let Body { code, text, .. } =
+            serde_json::from_str(body).ok().filter(|body: &Body| body.kind == "error")?;
+        let text = match text {
             Value::Null => String::new(),
             Value::String(text) => text,
             other => other.to_string(),
         };
-        Some(Self { code: body["code"].as_i64().map(ErrorCode), text: text.trim().to_owned() })
+        Some(Self { code: code.as_i64().map(ErrorCode), text: text.trim().to_owned() })
     }
 
     fn describe_code(&self) -> String {

@@ -192,8 +192,8 @@ pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invoc
     transactions(history).chain(transactions(history)).flat_map(move |transaction| {
         let value = transaction.answer().unwrap_or(&transaction.operation.value);
         writers.extend(micro_ops::writes(value).map(|version| (version, transaction)));
-        let versions = micro_ops::reads(value)
-            .flat_map(|(key, elements)| elements.into_iter().map(move |element| (key, element)));
-        versions.filter_map(|version| Some((*writers.get(&version)?, transaction))).collect::<Vec<_>>()
+        micro_ops::seen(value)
+            .filter_map(|version| Some((*writers.get(&version)?, transaction)))
+            .collect::<Vec<_>>()
     })
 }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node};
+use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node, at_node};
 use crate::time::Duration;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
@@ -59,15 +59,16 @@ fn ignored(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) -> 
     let checked = after_commits(listed, commits, |poll, assign| {
         poll.node == assign.node && poll.interval.completed < assign.interval.invoked
     });
-    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(place, checked)| {
-            if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
-                return None;
-            }
-            let sentence = format!(
-                "commits are not stored{place}: list_committed_offsets showed a commit of its node in 0 of {} cases",
-                checked.len()
-            );
-            Some(violation(&sentence, checked[0], test))
+    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(node, checked)| {
+        if checked.len() < REQUESTS_MIN || checked.iter().any(|(listed, _)| listed.offset > Some(0)) {
+            return None;
+        }
+        let sentence = format!(
+            "commits are not stored{}: list_committed_offsets showed a commit of its node in 0 of {} cases",
+            at_node(node),
+            checked.len()
+        );
+        Some(violation(&sentence, checked[0], test))
     })
 }
 
@@ -78,20 +79,21 @@ fn outdated(listed: &[Listed<'_>], commits: &Commits<'_>, test: Observed<'_>) ->
             && poll.interval.completed + STALE_TIME <= assign.interval.invoked
             && !test.faults.overlap(poll.interval.invoked, assign.interval.completed)
     });
-    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(place, checked)| {
-            let missed: Vec<_> = checked
-                .iter()
-                .filter(|(listed, last)| misses(listed, last, &commits[listed.key.as_str()]))
-                .collect();
-            if missed.len() < REQUESTS_MIN || 2 * missed.len() <= checked.len() {
-                return None;
-            }
-            let sentence = format!(
-                "later commits are not stored{place}: list_committed_offsets missed a commit of its client in {} of {} cases",
-                missed.len(),
-                checked.len()
-            );
-            Some(violation(&sentence, *missed[0], test))
+    all_and_by_node(checked, |(listed, _)| listed.assign.node).into_iter().find_map(|(node, checked)| {
+        let missed: Vec<_> = checked
+            .iter()
+            .filter(|(listed, last)| misses(listed, last, &commits[listed.key.as_str()]))
+            .collect();
+        if missed.len() < REQUESTS_MIN || 2 * missed.len() <= checked.len() {
+            return None;
+        }
+        let sentence = format!(
+            "later commits are not stored{}: list_committed_offsets missed a commit of its client in {} of {} cases",
+            at_node(node),
+            missed.len(),
+            checked.len()
+        );
+        Some(violation(&sentence, *missed[0], test))
     })
 }
 

@@ -29,15 +29,17 @@ pub(crate) struct Violation {
 }
 
 /// Returns all `cases`, and then those of each node, because other nodes must not outvote it.
-///
-/// The cases of one node have its place, such as ` at n1`.
-fn all_and_by_node<T: Copy>(cases: Vec<T>, node_of: impl Fn(&T) -> usize) -> Vec<(String, Vec<T>)> {
-    let mut by_node = BTreeMap::<_, Vec<_>>::new();
+fn all_and_by_node<T: Copy>(cases: Vec<T>, node_of: impl Fn(&T) -> usize) -> Vec<(Option<usize>, Vec<T>)> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
     for case in &cases {
-        by_node.entry(node_of(case)).or_default().push(*case);
+        groups.entry(Some(node_of(case))).or_default().push(*case);
     }
-    let by_node = by_node.into_iter().map(|(node, cases)| (format!(" at n{node}"), cases));
-    [(String::new(), cases)].into_iter().chain(by_node).collect()
+    [(None, cases)].into_iter().chain(groups).collect()
+}
+
+/// ` at n1`, or nothing for all nodes.
+fn at_node(node: Option<usize>) -> String {
+    node.map(|node| format!(" at n{node}")).unwrap_or_default()
 }
 
 /// A completed test.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node};
+use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node, at_node};
 use crate::time::Duration;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::{Invocation, micro_ops};
@@ -53,14 +53,15 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
 
     let reads =
         final_reads(test.history, &writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
-    all_and_by_node(reads, |read| read.transaction.node).into_iter().find_map(|(place, reads)| {
+    all_and_by_node(reads, |read| read.transaction.node).into_iter().find_map(|(node, reads)| {
         let missed: Vec<_> = reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
-        let needs_keys = test.is_drawn || !place.is_empty();
+        let needs_keys = test.is_drawn || node.is_some();
         if 2 * missed.len() <= reads.len() || (needs_keys && count_keys(missed.iter().copied()) < KEYS_MIN) {
             return None;
         }
         let sentence = format!(
-            "writes are not stored{place}: {} of {} final reads miss the last write of their node; {}",
+            "writes are not stored{}: {} of {} final reads miss the last write of their node; {}",
+            at_node(node),
             missed.len(),
             reads.len(),
             missed[0].describe(test),
@@ -120,14 +121,9 @@ fn final_reads<'a>(
 ) -> Vec<FinalRead<'a>> {
     let mut reads = Vec::new();
     for transaction in history.iter().filter(|transaction| transaction.is_final) {
-        for (key, result) in transaction.answer().into_iter().flat_map(micro_ops::reads) {
+        for (key, value) in transaction.answer().into_iter().flat_map(micro_ops::registers) {
             let last = writes.get(&key).and_then(|writes| expected(writes, transaction));
-            reads.extend(last.map(|last| FinalRead {
-                key,
-                value: result.first().copied(),
-                transaction,
-                last,
-            }));
+            reads.extend(last.map(|last| FinalRead { key, value, transaction, last }));
         }
     }
     reads

@@ -41,8 +41,7 @@ pub(super) fn of_sends(evidence: &Evidence<'_>, sends: [usize; 2]) -> Option<Why
 
 /// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.
 pub(super) fn of_transaction(evidence: &Evidence<'_>, wrong: usize) -> Option<Why> {
-    let wrong =
-        evidence.operation(wrong).filter(|_| evidence.world.workload().name() == "txn-list-append")?;
+    let wrong = evidence.operation(wrong).filter(|invocation| invocation.operation.f == "txn")?;
     let keys: BTreeSet<_> =
         wrong.operation.value.items().filter_map(|micro_op| micro_op.item(1)?.as_int()).collect();
 
@@ -50,13 +49,12 @@ pub(super) fn of_transaction(evidence: &Evidence<'_>, wrong: usize) -> Option<Wh
     let mut last_reads = BTreeMap::new();
     for (index, transaction) in evidence.world.history().iter().enumerate() {
         let Some(result) = transaction.answer() else { continue };
-        let written = micro_ops::writes(result).filter(|(key, _)| keys.contains(key));
+        let written = micro_ops::appends(result).filter(|(key, _)| keys.contains(key));
         appends.extend(written.map(|(key, element)| (index, key, element)));
-        last_reads.extend(micro_ops::reads(result).filter(|(key, _)| keys.contains(key)));
+        let lists = micro_ops::lists(result).filter(|(key, _)| keys.contains(key));
+        last_reads.extend(lists.map(|(key, list)| (key, BTreeSet::from_iter(list))));
     }
-    let seen: BTreeSet<_> =
-        last_reads.iter().flat_map(|(key, list)| list.iter().map(move |it| (key, it))).collect();
-    appends.retain(|(_, key, element)| !seen.contains(&(key, element)));
+    appends.retain(|(_, key, element)| last_reads.get(key).is_none_or(|read| !read.contains(element)));
     appends
         .into_iter()
         .take(APPENDS_MAX)

@@ -100,10 +100,11 @@ fn restart(evidence: &Evidence<'_>, write: &Call<'_>, read: &Call<'_>) -> Option
     })
 }
 
-/// Whether a transaction has read the value. If reads have different orders, a cycle can include such a read.
+/// Whether a transaction read a list with the value. If reads have different orders, a cycle can include such a read.
 fn has_read(transaction: &Invocation, mark: &Mark) -> bool {
-    let mut reads = transaction.answer().into_iter().flat_map(micro_ops::reads);
-    reads.any(|(key, elements)| elements.iter().any(|element| Mark::of(&key, element) == *mark))
+    let (Some(key), Ok(value)) = (&mark.key, mark.value.parse()) else { return false };
+    let mut lists = transaction.answer().into_iter().flat_map(micro_ops::lists);
+    lists.any(|(other, list)| key.parse() == Ok(other) && list.contains(&value))
 }
 
 /// Explains why two operations did not see each other's writes: they overlapped.
