@@ -1,29 +1,23 @@
 //! The notes that a short summary leaves out, because the user cannot act on them. A full summary has them.
 
-use super::gap::{Gap, Gaps};
-use super::gap_kind::GapKind;
+use super::gap::Gaps;
 use super::line::{Kind, Lines};
 use super::note::Topic;
 
 impl Lines {
     /// Hides the notes that the intended solution of a task gets.
     pub(crate) fn hide_choices_of_task(&mut self) {
-        self.hide(|topic| matches!(topic, Topic::IdleNetwork | Topic::AllowedAnomalies));
+        self.hide(|topic, _| matches!(topic, Topic::IdleNetwork | Topic::AllowedAnomalies));
     }
 
     /// Hides the note about the nodes for which a plan has no operation.
     pub(crate) fn hide_choices_of_plan(&mut self) {
-        self.hide(|topic| *topic == Topic::UnusedNodes);
+        self.hide(|topic, _| *topic == Topic::UnusedNodes);
     }
 
     /// Hides the notes that a gap repeats.
     pub(crate) fn hide_gaps(&mut self, gaps: &Gaps) {
-        self.hide(|topic| match topic {
-            Topic::Unobserved { effect, has_details: false } => {
-                gaps.contains(&Gap::new(GapKind::Unobserved, effect))
-            }
-            _ => false,
-        });
+        self.hide(|_, text| gaps.iter().any(|gap| gap.sentence == text));
     }
 
     /// Hides the notes of a task's test about a lack, until the test that `is_last` shows that all tests had it.
@@ -31,15 +25,16 @@ impl Lines {
     /// `common` has the topics of all earlier tests, or is `None` for the first test.
     pub(crate) fn hide_lacks_of_one_test(&mut self, common: &mut Option<Vec<Topic>>, is_last: bool) {
         let topics: Vec<_> = self.0.iter().filter_map(|line| line.topic.clone()).collect();
-        let is_among = |topic: &Topic, topics: &[Topic]| topics.iter().any(|other| other.is_same_lack(topic));
         let common = common.get_or_insert_with(|| topics.clone());
-        common.retain(|topic| is_among(topic, &topics));
-        self.hide(|topic| topic.is_lack() && !(is_last && is_among(topic, common)));
+        common.retain(|topic| topics.contains(topic));
+        self.hide(|topic, _| topic.is_lack() && !(is_last && common.contains(topic)));
     }
 
-    fn hide(&mut self, is_hidden: impl Fn(&Topic) -> bool) {
+    fn hide(&mut self, is_hidden: impl Fn(&Topic, &str) -> bool) {
         for line in &mut self.0 {
-            if line.kind == Kind::Note && line.topic.as_ref().is_some_and(&is_hidden) {
+            if line.kind == Kind::Note
+                && line.topic.as_ref().is_some_and(|topic| is_hidden(topic, &line.text))
+            {
                 line.kind = Kind::Detail;
             }
         }

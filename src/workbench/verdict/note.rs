@@ -7,8 +7,8 @@ use super::gap_kind::GapKind;
 /// What a note says that a test lacked or allowed. Other notes have no topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
-    /// No operation has shown this effect, such as `a write`. Without details, a gap has the same sentence.
-    Unobserved { effect: String, has_details: bool },
+    /// No operation has shown this effect, such as `a write`.
+    Unobserved(String),
     /// The faults of the network had no message to act on.
     IdleNetwork,
     /// The power losses had no file to act on.
@@ -23,14 +23,6 @@ impl Topic {
     /// Whether the note says that something did not happen, so that another test can disprove it.
     pub(crate) const fn is_lack(&self) -> bool {
         !matches!(self, Self::AllowedAnomalies)
-    }
-
-    /// Whether both notes say that a test lacked the same thing.
-    pub(crate) fn is_same_lack(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Unobserved { effect, .. }, Self::Unobserved { effect: other, .. }) => effect == other,
-            _ => self == other,
-        }
     }
 }
 
@@ -48,7 +40,7 @@ impl Note {
 
     /// `details` continue the sentence.
     pub(super) fn unobserved(effect: &str, details: &str) -> Self {
-        let topic = Topic::Unobserved { effect: effect.to_owned(), has_details: !details.is_empty() };
+        let topic = Topic::Unobserved(effect.to_owned());
         Self::about(topic, format!("{}{effect}{details}", GapKind::Unobserved.label()))
     }
 
@@ -81,6 +73,6 @@ impl Topics {
 
     /// Returns the effect that a note reports as unobserved.
     pub(super) fn unobserved_effect(&self, sentence: &str) -> Option<&str> {
-        if let Some(Topic::Unobserved { effect, .. }) = self.of(sentence) { Some(effect) } else { None }
+        if let Some(Topic::Unobserved(effect)) = self.of(sentence) { Some(effect) } else { None }
     }
 }
