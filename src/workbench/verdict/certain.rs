@@ -1,5 +1,6 @@
 //! Decides from the first operations of a test that the whole test would fail.
 
+use super::incomplete::discard_provisional_anomalies;
 use super::unsupported;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
@@ -65,9 +66,6 @@ fn lacks_handler(ended: &[&Invocation]) -> bool {
 /// Whether the checker finds an anomaly that final reads cannot disprove.
 fn has_anomaly(world: &World) -> bool {
     let mut finding = world.workload().check(world.history(), world.settings());
-    if finding.verdict() != Verdict::Invalid {
-        return false;
-    }
-    world.workload().final_phase().is_none()
-        || (finding.keep_certain_anomalies() && finding.verdict() == Verdict::Invalid)
+    finding.verdict() == Verdict::Invalid
+        && discard_provisional_anomalies(&mut finding, world) == Verdict::Invalid
 }

@@ -12,18 +12,18 @@ use crate::workbench::text::format::Seconds;
 use crate::workbench::workload::Finding;
 use crate::workbench::world::World;
 
-impl Results {
-    /// Removes the anomalies that the final phase could have disproved, such as lost values that are still in transit.
-    ///
-    /// Returns the checker's verdict without them.
-    pub(super) fn discard_provisional_anomalies(&mut self, world: &World) -> Verdict {
-        let can_change = self.finding.verdict() != Verdict::Valid && world.workload().final_phase().is_some();
-        if can_change && !self.finding.keep_certain_anomalies() {
-            self.finding = Box::new(Discarded::new(&*self.finding));
-        }
-        self.finding.verdict()
+/// Removes the anomalies that the final phase could have disproved, such as lost values that are still in transit.
+///
+/// Returns the verdict without them.
+pub(super) fn discard_provisional_anomalies(finding: &mut Box<dyn Finding>, world: &World) -> Verdict {
+    let can_change = finding.verdict() != Verdict::Valid && world.workload().final_phase().is_some();
+    if can_change && !finding.keep_certain_anomalies() {
+        *finding = Box::new(Discarded::new(&**finding));
     }
+    finding.verdict()
+}
 
+impl Results {
     /// Makes a test that a limit has ended invalid, if it has an anomaly that no missing event can explain.
     ///
     /// The limit then becomes a note. Returns whether the test has its verdict.
@@ -32,7 +32,7 @@ impl Results {
             return false;
         };
         if self.finding.verdict() != Verdict::Invalid
-            || self.discard_provisional_anomalies(world) != Verdict::Invalid
+            || discard_provisional_anomalies(&mut self.finding, world) != Verdict::Invalid
         {
             return false;
         }
@@ -50,7 +50,7 @@ impl Results {
 
     /// Sets the reasons and the verdict of a test that has [stopped](World::stop_if) at a certain failure.
     pub(super) fn judge_stopped(&mut self, world: &World) {
-        if self.discard_provisional_anomalies(world) != Verdict::Invalid {
+        if discard_provisional_anomalies(&mut self.finding, world) != Verdict::Invalid {
             self.finding = Box::new(Discarded::new(&*self.finding));
         }
 
@@ -80,7 +80,7 @@ impl Results {
         self.stats.without_success.clear();
         self.stats.verdict = Verdict::Unknown;
 
-        self.discard_provisional_anomalies(world);
+        discard_provisional_anomalies(&mut self.finding, world);
         self.set_reasons_of_unfinished_test();
 
         self.logged = Logged::of(world, None, &self.names);

@@ -1,6 +1,7 @@
 //! Finds the reasons for the verdict among the results of a test.
 
 use super::excuses::{thread_delay, wait_since};
+use super::incomplete::discard_provisional_anomalies;
 use super::logged::{Deadlines, Logged, ignored_options};
 use super::note::Note;
 use super::reason::{self, Purpose, Reason};
@@ -20,7 +21,7 @@ impl Results {
     pub(super) fn judge(&mut self, world: &World, mut checked: Verdict) {
         let purpose = self.purpose;
         if checked == Verdict::Invalid && world.lacks_final_reads() {
-            checked = self.discard_provisional_anomalies(world);
+            checked = discard_provisional_anomalies(&mut self.finding, world);
         }
         let are_values_late = self.excuse_by_machine(world);
 
