@@ -32,7 +32,7 @@ def on_txn(body):
     is_aborted = bool(writes) and next(aborts)
     if writes and mistake != "stores-nothing":
         message = {"type": "writes", "stamp": [clock + 1, node.id], "writes": writes}
-        if is_aborted == (mistake == "stores-only-aborted"):
+        if is_aborted == (mistake == "stores-only-aborted") and mistake != "only-sends":
             on_writes(message)
         if is_aborted == (mistake == "sends-only-aborted"):
             for peer in node.peers:

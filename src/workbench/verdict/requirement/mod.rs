@@ -62,15 +62,17 @@ impl Observed<'_> {
 
     fn judge(self, requirement: Requirement) -> Option<Violation> {
         match requirement {
-            Requirement::StoresWrites => writes::not_stored(self),
-            Requirement::ReplicatesWrites => writes::not_replicated(self),
+            Requirement::StoresWrites => {
+                writes::not_stored(self).or_else(|| writes::not_shown(self, requirement))
+            }
+            Requirement::ReplicatesWrites => writes::not_shown(self, requirement),
             Requirement::StoresCommits => commits::not_stored(self),
         }
     }
 }
 
 impl Results {
-    /// Returns the first requirement that the test fails, and why. Unless it `is_drawn`, stricter rules apply.
+    /// Returns the first requirement that the test fails, and why. See [`Observed::is_drawn`].
     pub(crate) fn unmet(
         &self,
         world: &World,

@@ -1,10 +1,11 @@
 //! `stores-writes`: most final reads show the last write that their node acknowledged, or a write that can be newer.
+//! Some read at each node shows a write of that node.
 //!
 //! `replicates-writes`: for each pair of nodes, some read at one shows a write of the other.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node, at_node};
+use super::{Observed, REQUESTS_MIN, Requirement, Violation, all_and_by_node, at_node};
 use crate::time::Duration;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::{Invocation, micro_ops};
@@ -70,22 +71,25 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     })
 }
 
-pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
-    let writes = writes(test.history);
-    let nodes = reads_from(test.history).map(|(writer, reader)| (writer.node, reader.node));
-    let directions: HashSet<_> = nodes.filter(|(writer, reader)| writer != reader).collect();
+/// Finds a node whose writes no read of some node shows: of the same node for `stores-writes`, and else of another one.
+pub(super) fn not_shown(test: Observed<'_>, requirement: Requirement) -> Option<Violation> {
+    let (writes, is_local) = (writes(test.history), requirement == Requirement::StoresWrites);
+    let pairs = reads_from(test.history).filter(|&(writer, reader)| !std::ptr::eq(writer, reader));
+    let nodes = pairs.map(|(writer, reader)| (writer.node, reader.node));
+    let directions: HashSet<_> = nodes.filter(|(writer, reader)| (writer == reader) == is_local).collect();
 
     // A node that has missed one write of a key can take a later write for an older one.
     let reads = final_reads(test.history, &writes, |writes, read| {
         let mut writes = writes.iter().filter(|write| write.result() != Completion::Fail);
         let last = writes.clone().next_back()?;
-        let is_due = last.result() == Completion::Ok && last.transaction.node != read.node;
+        let is_due = last.result() == Completion::Ok && (last.transaction.node == read.node) == is_local;
         (is_due && writes.all(|write| write.can_replicate(test.faults))).then_some(last)
     });
+    let lack = if is_local { "stored" } else { "replicated" };
     let violation = |first: &FinalRead<'_>, finding: &str| {
-        first.violation(format!("writes are not replicated: {finding}; {}", first.describe(test)), test)
+        first.violation(format!("writes are not {lack}: {finding}; {}", first.describe(test)), test)
     };
-    if directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
+    if !is_local && directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
         return Some(violation(&reads[0], "no read returned a committed write of another node"));
     }
 
