@@ -405,8 +405,8 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
             let mut shown = Tally::shown_by(&world, &results, &plan);
             if job.short_limit_of(seed).is_some() {
-                // A short test can show an effect, but need not.
-                shown.unobserved.clear();
+                // A short test can show an effect, but need not. One with an unhandled type has run at full length.
+                shown.unobserved.retain(|effect, _| results.unhandled.contains(effect));
             }
             self.combine(job, shown, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);

@@ -33,6 +33,8 @@ pub(super) struct Failed {
     pub(super) cause: Cause,
     /// Whether no later request of its type has succeeded at its node.
     pub(super) is_last: bool,
+    /// Whether any request of its type has succeeded at its node.
+    pub(super) has_success: bool,
     /// Whether its node has neither served nor refused any request of its type.
     pub(super) is_unhandled: bool,
 }
@@ -115,11 +117,13 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
     let mut requests = by_type.failed.clone();
     requests.sort_by_key(|request| request.operation);
     let row = |request: EndedRequest| {
-        let is_last = by_type.latest_success(&request).is_none_or(|at| at < request.interval.invoked);
+        let success = by_type.latest_success(&request);
+        let is_last = success.is_none_or(|at| at < request.interval.invoked);
         Failed {
             request,
             cause: cause(&request, is_last),
             is_last,
+            has_success: success.is_some(),
             is_unhandled: !by_type.has_handled(request.node, request.kind),
         }
     };

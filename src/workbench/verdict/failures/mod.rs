@@ -123,7 +123,9 @@ impl<'a> Rules<'a> {
         let timeouts = counted.iter().filter(|row| row.request.error_code().is_none()).count();
         let timeouts_min = if self.can_have_followers { FAILURES_MIN } else { 1 };
         let is_late = |row: &Failed| {
-            row.request.interval.completed >= counted[0].request.interval.invoked + self.recovery
+            // Faults can leave less time than that, so without any success the excused failures count for it too.
+            let first = if row.has_success { counted[0] } else { &last[0] };
+            row.request.interval.completed >= first.request.interval.invoked + self.recovery
         };
         let without_call =
             counted.iter().filter(|row| !matches!(row.cause, Cause::FailedCall | Cause::Unrecorded)).count();

@@ -17,6 +17,7 @@ fn row(second: usize, end: RequestEnd, cause: Cause) -> Failed {
         request: EndedRequest { node: 0, kind: "add", operation: second, interval, end },
         cause,
         is_last: true,
+        has_success: true,
         is_unhandled: false,
     }
 }
@@ -64,6 +65,13 @@ fn errors_stop_a_node_only_if_they_last() {
         assert_eq!([stops(count, 6), stops(count, 5), stops(count - 1, 6)], [true, false, false]);
     }
     assert!(!judge(&rows(&[1, 2, 3, 4, 6], BUSY, Cause::Follower), false, true).1);
+}
+
+#[test]
+fn without_any_success_errors_last_since_the_first_excused_one() {
+    let table = [rows(&[1], BUSY, Cause::Fault), rows(&[9; ERRORS_MIN], BUSY, Cause::Unexplained)].concat();
+    let without_success: Vec<_> = table.iter().map(|&row| Failed { has_success: false, ..row }).collect();
+    assert_eq!([judge(&table, false, false).1, judge(&without_success, false, false).1], [false, true]);
 }
 
 #[test]
