@@ -17,7 +17,6 @@ use crate::workbench::world::World;
 pub(super) struct Evidence<'a> {
     pub(super) world: &'a World,
     pub(super) index: &'a CallIndex,
-    entries: &'a [Entry],
     names: &'a Names,
     calls: Vec<Call<'a>>,
     exchanges: Vec<Exchange<'a>>,
@@ -56,7 +55,7 @@ impl<'a> Evidence<'a> {
             response: index.response(request.index()).map(|response| &entries[response]),
         });
         let exchanges = service::exchanges(entries, index);
-        Some(Self { world, index, entries, names, calls: calls.collect(), exchanges, inputs })
+        Some(Self { world, index, names, calls: calls.collect(), exchanges, inputs })
     }
 
     /// The `type` of a message.
@@ -91,18 +90,13 @@ impl<'a> Evidence<'a> {
         self.world.history().get(index).filter(|invocation| invocation.node != UNKNOWN_NODE)
     }
 
-    /// Returns the messages that were sent from one time to another, including both times.
-    pub(super) fn sent(&self, from: Instant, to: Instant) -> &'a [Entry] {
-        within(self.entries, from, to, |entry| entry.sent)
-    }
-
     /// Messages between nodes and services that were sent in a span of time.
     pub(super) fn between_servers(
         &self,
         from: Instant,
         to: Instant,
     ) -> impl DoubleEndedIterator<Item = &'a Entry> + use<'a> {
-        self.sent(from, to).iter().filter(|entry| entry.is_between_servers())
+        sent(self.world, from, to).iter().filter(|entry| entry.is_between_servers())
     }
 
     /// The requests of clients and nodes that were sent in a span of time.
@@ -227,6 +221,11 @@ impl<'a> Evidence<'a> {
         };
         format!("{} {} ({span})", window.fault.name(), window.target)
     }
+}
+
+/// Returns the messages that were sent from one time to another, including both times.
+pub(super) fn sent(world: &World, from: Instant, to: Instant) -> &[Entry] {
+    within(world.journal().entries(), from, to, |entry| entry.sent)
 }
 
 /// Returns the items of a sorted list from one time to another, including both times.

@@ -1,6 +1,6 @@
 //! Explains a crash by the last input of its node: a long line, or a message that arrived twice.
 
-use super::evidence::Evidence;
+use super::evidence::{Evidence, sent};
 use super::reason::{NO_DUPLICATES, Why};
 use crate::time::{Duration, Instant};
 use crate::workbench::cluster::{Failure, FailureKind};
@@ -24,7 +24,8 @@ pub(super) fn duplicate(evidence: &Evidence<'_>, failure: &Failure) -> Option<Wh
 
     // A node that failed an assertion can still respond in the same instant.
     let node = Address::Node(failure.node);
-    let last_sent = evidence.sent(Instant::START, failure.at).iter().rfind(|entry| entry.src == node)?.sent;
+    let last_sent =
+        sent(evidence.world, Instant::START, failure.at).iter().rfind(|entry| entry.src == node)?.sent;
     let inputs = evidence.inputs(node, last_sent, failure.at);
     let &(again, duplicate) = inputs.iter().rfind(|(at, input)| input.received.get(1) == Some(at))?;
     if failure.at.saturating_since(again) > EXIT_DELAY_MAX {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::evidence::within;
+use super::evidence::{sent, within};
 use super::reason::Why;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::question::Question;
@@ -267,10 +267,6 @@ impl<'a, 'i> Traffic<'a, 'i> {
             // Nodes can also pair their messages by a field of their own.
             .or_else(|| find(self.links.get(&(message.dest, message.src))?, REACTION_MAX, &is_receiver))
     }
-}
-
-fn sent(world: &World, from: Instant, to: Instant) -> &[Entry] {
-    within(world.journal().entries(), from, to, |entry| entry.sent)
 }
 
 /// Returns the body of a message and the objects that it wraps. Lists are left out, because they hold entries of a log.

@@ -2,7 +2,7 @@
 
 use super::calls::Call;
 use super::chain::{Chain, describe_open};
-use super::evidence::Evidence;
+use super::evidence::{Evidence, sent};
 use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::environment::journal::Address;
@@ -24,8 +24,9 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
         return Some(Why::new(sentence, &[request], &[]));
     };
 
-    let last_sent =
-        evidence.sent(arrived, Instant::END).iter().rfind(|entry| entry.src == node && entry.id > request.id);
+    let last_sent = sent(evidence.world, arrived, Instant::END)
+        .iter()
+        .rfind(|entry| entry.src == node && entry.id > request.id);
     let is_silent = last_sent.is_none();
     let (activity, mut messages) = match last_open_call(evidence, node, arrived) {
         Some(last) if is_silent => {
