@@ -34,22 +34,15 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let commits = commits(history);
     let listed = listed(history);
 
-    let all_commits = || commits.values().flatten();
-    if all_commits().count() >= REQUESTS_MIN && !all_commits().any(|commit| commit.is_acknowledged) {
-        let first = all_commits()
-            .map(|commit| commit.poll)
-            .min_by_key(|poll| (poll.interval.invoked, poll.process))?;
-        return Some(test.violation("commits are not stored: no commit_offsets succeeded", &[first]));
-    }
-    let failed: Vec<_> =
-        history.iter().filter(|assign| assign.operation.f == "assign" && assign.answer().is_none()).collect();
-    if listed.is_empty() && failed.len() >= REQUESTS_MIN {
-        return Some(
-            test.violation("commits are not listed: no list_committed_offsets succeeded", &failed[..1]),
-        );
-    }
+    let polls: Vec<_> =
+        commits.values().flatten().map(|commit| (commit.poll, commit.is_acknowledged)).collect();
+    let failed = history.iter().filter(|assign| assign.operation.f == "assign" && assign.answer().is_none());
+    let lists = failed.map(|assign| (assign, false)).chain(listed.iter().map(|listed| (listed.assign, true)));
+    let no_list = "commits are not listed: no list_committed_offsets succeeded";
 
-    ignored(&listed, &commits, test)
+    test.all_failed("commits are not stored: no commit_offsets succeeded", REQUESTS_MIN, &polls)
+        .or_else(|| test.all_failed(no_list, REQUESTS_MIN, &Vec::from_iter(lists)))
+        .or_else(|| ignored(&listed, &commits, test))
         .or_else(|| outdated(&listed, &commits, test))
         .or_else(|| listed.iter().find_map(|listed| invented(listed, &commits, test)))
 }

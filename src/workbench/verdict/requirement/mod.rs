@@ -60,11 +60,16 @@ impl Observed<'_> {
         Violation { sentence: sentence.into(), operations: examples.iter().filter_map(index).collect() }
     }
 
+    /// Returns a violation if there are at least `min` attempts, and none has succeeded.
+    fn all_failed(self, sentence: &str, min: usize, attempts: &[(&Invocation, bool)]) -> Option<Violation> {
+        let (first, _) = attempts.iter().min_by_key(|(one, _)| (one.interval.invoked, one.process))?;
+        let have_failed = attempts.len() >= min && !attempts.iter().any(|&(_, is_ok)| is_ok);
+        have_failed.then(|| self.violation(sentence, &[first]))
+    }
+
     fn judge(self, requirement: Requirement) -> Option<Violation> {
         match requirement {
-            Requirement::StoresWrites => {
-                writes::not_stored(self).or_else(|| writes::not_shown(self, requirement))
-            }
+            Requirement::StoresWrites => writes::not_stored(self),
             Requirement::ReplicatesWrites => writes::not_shown(self, requirement),
             Requirement::StoresCommits => commits::not_stored(self),
         }

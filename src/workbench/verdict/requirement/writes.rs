@@ -41,19 +41,18 @@ struct FinalRead<'a> {
 
 pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let writes = writes(test.history);
-    let all_writes = || writes.values().flatten();
-    let writes_min = if test.is_drawn { REQUESTS_MIN } else { 1 };
-    if all_writes().count() >= writes_min && all_writes().all(|write| write.transaction.answer().is_none()) {
-        let first = all_writes()
-            .map(|write| write.transaction)
-            .min_by_key(|first| (first.interval.invoked, first.process))?;
-        return Some(
-            test.violation("writes are not stored: no transaction with a write succeeded", &[first]),
-        );
-    }
+    let attempts =
+        writes.values().flatten().map(|write| (write.transaction, write.result() == Completion::Ok));
+    let min = if test.is_drawn { REQUESTS_MIN } else { 1 };
+    let sentence = "writes are not stored: no transaction with a write succeeded";
+    test.all_failed(sentence, min, &Vec::from_iter(attempts))
+        .or_else(|| outdated(test, &writes))
+        .or_else(|| not_shown(test, Requirement::StoresWrites))
+}
 
+fn outdated(test: Observed<'_>, writes: &Writes<'_>) -> Option<Violation> {
     let reads =
-        final_reads(test.history, &writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
+        final_reads(test.history, writes, |writes, read| writes.iter().rfind(|write| write.is_before(read)));
     all_and_by_node(reads, |read| read.transaction.node).into_iter().find_map(|(node, reads)| {
         let missed: Vec<_> = reads.iter().filter(|read| read.misses_last_write(&writes[&read.key])).collect();
         let needs_keys = test.is_drawn || node.is_some();
