@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use super::note::Note;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
@@ -20,18 +19,12 @@ const WRITES: [&str; 7] = ["add", "append", "cas", "enqueue", "put", "transfer",
 ///
 /// A test has stricter rules, because its faults are known: each kind of operation needs a success, and each node a final read.
 pub(super) fn missing(history: &[Invocation], workload: &dyn Workload) -> Option<String> {
-    let mut succeeded: BTreeSet<_> = history
-        .iter()
-        .filter(|invocation| has_result(invocation))
-        .map(|invocation| invocation.operation.f)
-        .collect();
-    succeeded.retain(|f| workload.counts(f));
-    if succeeded.is_empty() {
+    let kinds = results_by_kind(history, workload);
+    if !kinds.values().any(|&has_result| has_result) {
         return Some("no operation succeeded, so nothing was checked".to_owned());
     }
 
-    let has_reads = history.iter().any(|invocation| invocation.operation.f == READ);
-    if has_reads && succeeded.iter().all(|f| *f == "write") {
+    if kinds.contains_key(READ) && kinds.iter().all(|(&kind, &has_result)| kind == "write" || !has_result) {
         return Some("no read succeeded, so the writes were not checked".to_owned());
     }
 
@@ -138,12 +131,14 @@ pub(super) fn successful_reads(history: &[Invocation]) -> impl Iterator<Item = &
     history.iter().filter(|invocation| invocation.operation.f == READ && invocation.answer().is_some())
 }
 
-/// Lists the kinds of operations of a recorded history that never succeeded.
-pub(super) fn kinds_without_success(history: &[Invocation], workload: &dyn Workload) -> Vec<Note> {
-    let mut has_succeeded = BTreeMap::new();
+/// Returns for each kind of operation that counts whether one has a result.
+pub(super) fn results_by_kind(
+    history: &[Invocation],
+    workload: &dyn Workload,
+) -> BTreeMap<&'static str, bool> {
+    let mut kinds = BTreeMap::new();
     for invocation in history.iter().filter(|invocation| workload.counts(invocation.operation.f)) {
-        *has_succeeded.entry(invocation.operation.f).or_insert(false) |= has_result(invocation);
+        *kinds.entry(invocation.operation.f).or_default() |= has_result(invocation);
     }
-    has_succeeded.retain(|_, has_succeeded| !*has_succeeded);
-    has_succeeded.into_keys().map(Note::without_success).collect()
+    kinds
 }

@@ -88,7 +88,8 @@ impl Judgement {
                 verdict = Verdict::Unknown;
                 notes.push(reason.into());
             } else if has_known_kinds {
-                notes.extend(evidence::kinds_without_success(history, workload));
+                let kinds = evidence::results_by_kind(history, workload).into_iter();
+                notes.extend(kinds.filter(|(_, is_ok)| !is_ok).map(|(kind, _)| Note::without_success(kind)));
             }
         }
         let refusal = if verdict == Verdict::Valid {
