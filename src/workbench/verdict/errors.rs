@@ -8,6 +8,7 @@ use memchr::memmem::Finder;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::excuses::DATA_CODES;
 use crate::json::text::beginning;
 use crate::wire::error::ErrorCode;
 use crate::workbench::environment::journal::{Address, Entry, Journal};
@@ -114,18 +115,9 @@ fn ends(text: &str) -> [&str; 2] {
 }
 
 /// Whether correct nodes and services send this code because of the data or a fault.
-pub(super) const fn is_routine(code: Option<ErrorCode>) -> bool {
-    matches!(
-        code,
-        Some(
-            ErrorCode::TIMEOUT
-                | ErrorCode::TEMPORARILY_UNAVAILABLE
-                | ErrorCode::KEY_DOES_NOT_EXIST
-                | ErrorCode::KEY_ALREADY_EXISTS
-                | ErrorCode::PRECONDITION_FAILED
-                | ErrorCode::TXN_CONFLICT
-        )
-    )
+pub(super) fn is_routine(code: Option<ErrorCode>) -> bool {
+    matches!(code, Some(ErrorCode::TIMEOUT | ErrorCode::TEMPORARILY_UNAVAILABLE))
+        || code.is_some_and(|code| DATA_CODES.contains(&code))
 }
 
 struct Group<'a> {

@@ -13,9 +13,8 @@ use crate::workbench::verdict::calls::body::{code, content};
 use crate::workbench::verdict::calls::{CallIndex, LazyIndex};
 use crate::workbench::world::{EndedRequest, RequestEnd, World};
 
-/// The errors that the data or a conflict can cause.
-pub(super) const DATA_CODES: [ErrorCode; 5] = [
-    ErrorCode::ABORT,
+/// The errors that the data or a conflict can cause. Error 14 can also have any other cause.
+pub(in crate::workbench::verdict) const DATA_CODES: [ErrorCode; 4] = [
     ErrorCode::KEY_DOES_NOT_EXIST,
     ErrorCode::KEY_ALREADY_EXISTS,
     ErrorCode::PRECONDITION_FAILED,

@@ -12,7 +12,8 @@ mod roles;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use self::calls::{DATA_CODES, FailedCalls, has_calls, is_contending, is_wrong_code};
+pub(super) use self::calls::DATA_CODES;
+use self::calls::{FailedCalls, has_calls, is_contending, is_wrong_code};
 use self::faults::FaultTimes;
 pub(super) use self::faults::{active_times, reaction_time, recovery_time};
 pub(super) use self::machine::{excuse, stall_during, thread_delay, wait_since};
@@ -22,6 +23,7 @@ use self::roles::{Roles, may_refer_to_leader};
 use super::calls::{CallIndex, LazyIndex};
 use super::spans::Spans;
 use crate::time::Instant;
+use crate::wire::error::ErrorCode;
 use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::workload::{by_name, properties};
 use crate::workbench::world::{EndedRequest, World};
@@ -157,7 +159,8 @@ fn is_refusal(world: &World, request: &EndedRequest) -> bool {
     }
     // Only a user's workload has codes of its own.
     let is_own = code.name().is_none() && by_name(world.workload().name()).is_none();
-    (is_own || DATA_CODES.contains(&code)) && !properties.never_refused.contains(&request.kind)
+    (is_own || code == ErrorCode::ABORT || DATA_CODES.contains(&code))
+        && !properties.never_refused.contains(&request.kind)
 }
 
 /// Whether nodes have used sockets to reach each other or another program.

@@ -37,7 +37,7 @@ pub(in crate::workbench::verdict) fn excuses_of_operations(
             if is_retry { Excuse::Retry } else { Excuse::State }
         };
         let code = invocation.error_code();
-        if code.is_some_and(|code| DATA_CODES.contains(&code) && code != Code::ABORT) {
+        if code.is_some_and(|code| DATA_CODES.contains(&code)) {
             return Some(of_data());
         }
         let is_wrong = code.is_some_and(|code| is_wrong_code(code) || code == Code::NODE_NOT_FOUND);
