@@ -125,6 +125,7 @@ mod tests {
     use crate::workbench::checker::Interval;
     use crate::workbench::history::data::Data;
     use crate::workbench::history::{Invocation, Operation, Outcome};
+    use crate::workbench::verdict::Judgement;
     use crate::workbench::workload::lin_kv::LinKv;
 
     #[test]
@@ -143,7 +144,9 @@ mod tests {
             for &node in starved {
                 world.note_starved(node);
             }
-            Report::new(&world, &Results::of(&world), "").explain().remove(0)
+            let judgement =
+                Judgement::of(world.history(), &LinKv, world.settings(), std::sync::Arc::default());
+            Report::new(&world, &Results::from_judgement(&world, judgement), "").explain().remove(0)
         };
 
         assert!(first_reason(&[0, 2, 3]).starts_with("n0 and n2 lacked CPU time"));

@@ -33,28 +33,29 @@ impl Results {
             let has_evidence = gaps.iter().any(Gap::blocks_pass);
             self.gaps.extend(gaps);
             if self.verdict == Verdict::Valid && !has_evidence {
-                self.add_unhandled_types(&table);
+                self.add_unhandled_types(rules);
             }
         }
     }
 
     /// Notes the types that a node has not handled. They are a gap unless another test handles them.
-    fn add_unhandled_types(&mut self, table: &[Failed]) {
+    fn add_unhandled_types(&mut self, rules: Rules<'_>) {
         let is_shown =
             |row: &&Failed| row.is_unhandled && !matches!(row.cause, Cause::Fault | Cause::Election);
-        let mut requests: Vec<_> = table.iter().filter(is_shown).map(|row| &row.request).collect();
-        requests.sort_by_key(|request| request.kind);
-        for requests in requests.chunk_by(|one, other| one.kind == other.kind) {
-            let effect = handled_effect(requests[0].kind);
-            self.add_notes(
-                describe(requests, false)
-                    .map(|text| Note::unobserved(&effect, &format!("; no handled {text}"))),
-            );
+        let mut rows: Vec<_> = rules.table.iter().filter(is_shown).collect();
+        rows.sort_by_key(|row| row.request.kind);
+        for rows in rows.chunk_by(|one, other| one.request.kind == other.request.kind) {
+            let requests: Vec<_> = rows.iter().map(|row| &row.request).collect();
+            let (effect, text) =
+                (handled_effect(requests[0].kind), describe(&requests, false).unwrap_or_default());
+            self.add_notes([Note::unobserved(&effect, &format!("; no handled {text}"))]);
             // A saved plan has no other test.
             self.gaps.extend(
                 (self.purpose == Purpose::Regression).then(|| Gap::new(GapKind::Unobserved, &effect)),
             );
-            self.unhandled.push(effect);
+            // A follower can ignore each request in each test.
+            let failures = rows.iter().filter(|row| rules.is_open(row) && row.cause != Cause::LeaderChange);
+            self.unhandled.insert(effect, (failures.count(), text));
         }
     }
 

@@ -45,13 +45,9 @@ impl Judgement {
         Self::from_finding(finding, history, workload, settings, None, names)
     }
 
-    /// Checks a test that has ended, or a recorded history.
+    /// Checks a test that has ended.
     pub(super) fn of_world(world: &World) -> Self {
         let names = Arc::new(Names::of_clients(world.clients().clone()));
-        if world.is_recorded() {
-            return Self::of(world.history(), world.workload(), world.settings(), names);
-        }
-
         let (history, settings, faults) = (world.history(), world.settings(), world.faults());
         let test = CompletedTest {
             history,
@@ -66,7 +62,7 @@ impl Judgement {
     }
 
     /// Adds to the result of the workload's checker whether the history has enough evidence.
-    pub(super) fn from_finding(
+    fn from_finding(
         finding: Box<dyn Finding>,
         history: &[Invocation],
         workload: &dyn Workload,

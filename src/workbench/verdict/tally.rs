@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Results;
 use super::decision::Decision;
+use super::failures::FAILURES_MIN;
 use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
 use super::observed::{Observations, handled_effect, handled_effects};
@@ -30,10 +31,15 @@ pub(crate) struct Tally {
     /// The effects that a test has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) observed: Option<BTreeSet<String>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unhandled: Unhandled,
     /// Only the summaries of earlier versions have this in place of effects.
     #[serde(default, skip_serializing)]
     pub(crate) handling: Handling,
 }
+
+/// For the effect of each unhandled type, the number of its failures without an excuse, and a description of the first ones.
+pub(crate) type Unhandled = BTreeMap<String, (usize, String)>;
 
 /// The types of requests that were handled, and that have failed, each with its node. A failure also has its code.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -45,10 +51,12 @@ pub(crate) struct Handling {
 impl Tally {
     /// Returns the faults and the effects of a test.
     pub(crate) fn shown_by(world: &World, results: &Results, plan: &Plan) -> Self {
-        let mut tally = Self::default();
+        let mut tally = Self { unhandled: results.unhandled.clone(), ..Self::default() };
         let Observations { observed, missing, .. } = Observations::of(world.history(), world.workload());
         add_counts(&mut tally.faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
-        tally.unobserved.extend(missing.iter().chain(&results.unhandled).map(|effect| (effect.clone(), 1)));
+        tally
+            .unobserved
+            .extend(missing.iter().chain(results.unhandled.keys()).map(|effect| (effect.clone(), 1)));
         // A reduced plan has only what its failure needs.
         tally.observed =
             (!plan.may_be_reduced()).then(|| observed.into_iter().chain(handled_effects(world)).collect());
@@ -70,7 +78,13 @@ impl Tally {
     }
 
     /// Adds further tests, and replaces the gaps that they can disprove.
-    pub(crate) fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, mut other: Self) {
+        self.defer_unhandled();
+        other.defer_unhandled();
+        for (effect, (count, text)) in other.unhandled {
+            let (sum, _) = self.unhandled.entry(effect).or_insert((0, text));
+            *sum = sum.saturating_add(count);
+        }
         self.worst = self.worst.max(other.worst);
         self.gaps.extend(other.gaps);
         add_counts(&mut self.faults, other.faults);
@@ -88,8 +102,18 @@ impl Tally {
         if let Some(observed) = &self.observed {
             let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
             self.gaps.retain(|gap| gap.kind() != GapKind::Unobserved);
-            self.gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
+            self.gaps.extend(missing.map(|effect| match self.unhandled.get(effect) {
+                Some((FAILURES_MIN.., text)) => Gap::new(GapKind::Unhandled, text),
+                _ => Gap::new(GapKind::Unobserved, effect),
+            }));
         }
+    }
+
+    /// Removes the gaps of [`unhandled`](Self::unhandled) types until the next [`merge`](Self::merge).
+    pub(crate) fn defer_unhandled(&mut self) {
+        self.gaps.retain(|gap| {
+            self.unhandled.values().all(|(_, text)| *gap != Gap::new(GapKind::Unhandled, text))
+        });
     }
 
     /// Returns the outcome. Without a run, it is unknown.

@@ -1,12 +1,16 @@
-"""Exercise 4 with a sum for each node. n1 can refuse or ignore each `add`."""
+"""Exercise 4 with a sum for each node. n1 can refuse or ignore each `add`, or start slowly."""
+
+import time
 
 from base import mistake, node
 
-sums = {}
+sums, ready = {}, time.monotonic() + 2
 
 
 def on_add(body):
-    if node.id == "n1" and mistake != "correct":
+    if node.id == "n1" and mistake == "starts-slowly" and time.monotonic() < ready:
+        return {"type": "error", "code": 0}
+    if node.id == "n1" and mistake in ("refuses", "ignores"):
         return {"type": "error", "code": 11} if mistake == "refuses" else None
     sums[node.id] = sums.get(node.id, 0) + body["delta"]
     return {}

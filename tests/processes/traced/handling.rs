@@ -221,6 +221,22 @@ fn one_test_or_shard_that_handles_a_type_is_enough() {
 }
 
 #[test]
+fn the_timeouts_of_an_unhandled_type_add_up_over_tests_and_shards() {
+    let Some(root) = &prepare() else { return };
+    for (seeds, status) in [(2, 0), (3, 2)] {
+        write_suite(root, &format!("seeds = {seeds}\ntest = '{COUNTER}'"));
+        let output = stdout(root, &format!("grade suite.toml {BIN} none"), "", status);
+        assert_eq!(output.contains(GAP), status == 2, "{output}");
+    }
+
+    let search = format!("explore {COUNTER} --nemesis none --seeds 1 --concurrency 1n");
+    for shard in 1..=3 {
+        stdout(root, &format!("{search} --shard {shard}/3 --summary {shard}.json {BIN} none"), "", 0);
+    }
+    assert!(stdout(root, "merge 1.json 2.json 3.json", "", 2).contains(GAP));
+}
+
+#[test]
 fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
     let root = &numbered_folder();
     // The first test starts two nodes. In it, n1 ignores `add`, and in the second one n0.

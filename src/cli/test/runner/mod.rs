@@ -405,8 +405,8 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
             let mut shown = Tally::shown_by(&world, &results, &plan);
             if job.short_limit_of(seed).is_some() {
-                // A short test can show an effect, but need not. One with an unhandled type has run at full length.
-                shown.unobserved.retain(|effect, _| results.unhandled.contains(effect));
+                // A short test can show an effect, but need not. Its failed requests count.
+                shown.unobserved.retain(|effect, _| results.unhandled.contains_key(effect));
             }
             self.combine(job, shown, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
@@ -468,6 +468,10 @@ impl<'a> Runner<'a> {
         }
         let mut tally = mem::take(&mut self.so_far.shown);
         tally.merge(Tally { gaps: mem::take(&mut outcome.gaps), ..shown });
+        if self.args.graded.is_some() {
+            // Other processes can run further tests of the task.
+            tally.defer_unhandled();
+        }
         outcome.gaps = mem::take(&mut tally.gaps);
         outcome.shown = self.args.graded.is_some().then_some(tally);
     }

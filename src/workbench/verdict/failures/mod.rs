@@ -16,7 +16,7 @@ use crate::workbench::text::format::{Seconds, counted, list, list_at_most};
 use crate::workbench::world::{EndedRequest, RequestEnd, World};
 
 /// Minimum failed requests that are evidence of a fault. Fewer can fail by chance.
-const FAILURES_MIN: usize = 3;
+pub(super) const FAILURES_MIN: usize = 3;
 
 /// Minimum errors after a success. A correct node can fail some of its requests.
 const ERRORS_MIN: usize = 5;
@@ -39,6 +39,8 @@ pub(super) struct Rules<'a> {
     /// The time for which errors have to last.
     pub(super) recovery: Duration,
     pub(super) can_have_followers: bool,
+    /// Whether the test can be too short for a node to start, so that only a [`Tally`](super::tally::Tally) has the count.
+    pub(super) is_one_of_several: bool,
     /// Whether the causes that cannot be proved count as [`Cause::Unexplained`].
     pub(super) needs_proof: bool,
 }
@@ -50,7 +52,9 @@ impl<'a> Rules<'a> {
         has_trace: &'a dyn Fn(&EndedRequest) -> bool,
     ) -> Self {
         let recovery = recovery_time(world.settings());
-        Self { table, has_trace, recovery, can_have_followers: can_have_followers(world), needs_proof: false }
+        let (search, can_have_followers) = (&world.settings().search, can_have_followers(world));
+        let is_one_of_several = search.is_of_task || search.is_drawn_in_virtual_time();
+        Self { table, has_trace, recovery, can_have_followers, is_one_of_several, needs_proof: false }
     }
 
     fn cause(&self, row: &Failed) -> Cause {
@@ -112,7 +116,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether the cause of a failure does not explain that its node never succeeds again.
-    fn is_open(&self, row: &Failed) -> bool {
+    pub(super) fn is_open(&self, row: &Failed) -> bool {
         use Cause::{FailedCall, LeaderChange, Mistake, Unexplained, Unrecorded};
         matches!(self.cause(row), Mistake | FailedCall | LeaderChange | Unrecorded | Unexplained)
     }
@@ -130,11 +134,10 @@ impl<'a> Rules<'a> {
         let without_call =
             counted.iter().filter(|row| !matches!(row.cause, Cause::FailedCall | Cause::Unrecorded)).count();
         let are_many = without_call >= ERRORS_MIN || counted.len() >= USUAL_FAILURES_MIN;
+        let are_enough = counted.len() >= FAILURES_MIN && !self.is_one_of_several;
         (last.len() >= FAILURES_MIN && timeouts >= timeouts_min)
             || (are_many && counted.iter().any(|row| is_late(row)))
-            || counted
-                .iter()
-                .any(|row| row.is_unhandled && (counted.len() >= FAILURES_MIN || row.cause == Cause::Mistake))
+            || counted.iter().any(|row| row.is_unhandled && (are_enough || row.cause == Cause::Mistake))
     }
 }
 

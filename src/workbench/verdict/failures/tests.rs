@@ -25,7 +25,9 @@ fn row(second: usize, end: RequestEnd, cause: Cause) -> Failed {
 /// Returns whether a table has unexplained requests, and whether it has stopped ones.
 fn judge(table: &[Failed], has_trace: bool, can_have_followers: bool) -> (bool, bool) {
     let recovery = Duration::from_secs(5);
-    let rules = Rules { table, has_trace: &|_| has_trace, recovery, can_have_followers, needs_proof: false };
+    let (has_trace, is_one_of_several) = (&|_: &_| has_trace, false);
+    let rules =
+        Rules { table, has_trace, recovery, can_have_followers, is_one_of_several, needs_proof: false };
     (!rules.unexplained().is_empty(), !rules.stopped().is_empty())
 }
 
