@@ -150,6 +150,18 @@ impl<'a> Group<'a> {
     }
 }
 
+/// Returns the errors of each key in their order. Only the first `max` keys have a group.
+pub(super) fn group_by<T, K: Ord>(errors: Vec<T>, max: usize, key: impl Fn(&T) -> K) -> Vec<Vec<T>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for error in errors {
+        let key = key(&error);
+        if groups.len() < max || groups.contains_key(&key) {
+            groups.entry(key).or_default().push(error);
+        }
+    }
+    groups.into_values().collect()
+}
+
 /// Quotes the first text of a group of errors.
 pub(super) fn quote(text: &str, has_other_texts: bool) -> String {
     format!("\"{}\"{}", shortened(text), if has_other_texts { " and similar" } else { "" })

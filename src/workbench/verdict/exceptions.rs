@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::calls::{CallIndex, LazyIndex};
 use super::excuses::{reaction_time, times_of_setbacks};
-use super::logged::{Error, errors, group, stderr_by_node};
+use super::logged::{self, Error, errors, group, stderr_by_node};
 use super::spans::Spans;
 use crate::time::Duration;
 use crate::workbench::environment::fault::Group;
@@ -63,13 +63,15 @@ impl Exceptions {
         let mut during = requests.iter().flat_map(|request| self.during(request));
         let unexplained = during.clone().find(|index| self.unexplained.binary_search(index).is_ok());
         let identity = self.all[unexplained.or_else(|| during.next())?].identity();
-        Some(group(self.all.iter().filter(|error| error.identity() == identity).cloned())[0].describe(names))
+        let alike = self.all.iter().filter(|error| error.identity() == identity);
+        Some(logged::describe(&group(alike.cloned())[0], names))
     }
 
     /// Describes the first unexplained exception. An uncaught one comes first.
     pub(super) fn describe_unexplained(&self, names: &Names) -> Option<String> {
         let groups = group(self.unexplained.iter().map(|&index| self.all[index].clone()));
-        Some(groups.iter().min_by_key(|group| (!group.first.is_uncaught, group.first.at))?.describe(names))
+        let first = groups.iter().min_by_key(|group| (!group[0].is_uncaught, group[0].at))?;
+        Some(logged::describe(first, names))
     }
 
     fn during(&self, &EndedRequest { node, interval, .. }: &EndedRequest) -> Range<usize> {

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use super::errors::{is_routine, shortened};
+use super::errors::{group_by, is_routine, shortened};
 use super::excuses::active_times;
 use crate::node::parse_dropped;
 use crate::store::{parse_logged_error, refers_to_log};
@@ -74,18 +74,15 @@ impl Logged {
         let ignored = ignored_options(world).into_iter().chain(dropped_responses(world)).collect();
         if let Some(failure) = world.failure() {
             // The summary has the last lines of the node in place of other errors.
-            let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
-            return Self {
-                cause: group.map(|group| group.into_cause(true, names)),
-                others: Vec::new(),
-                ignored,
-            };
+            let error = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
+            let cause = error.map(|error| LoggedCause::of(&[error], true, names));
+            return Self { cause, others: Vec::new(), ignored };
         }
 
         // A correct node can log errors while it starts, and from the first fault on.
         let first_fault = world.faults().iter().map(|window| window.from).min();
         let quiet = world.started()..first_fault.unwrap_or(Instant::END);
-        let can_be_cause = |Group { first, .. }: &Group| {
+        let can_be_cause = |first: &Error| {
             deadlines.is_some_and(|Deadlines { bug, other }| match first.class {
                 Class::Bug => first.at <= bug,
                 Class::Other | Class::Routine => first.at <= other && quiet.contains(&first.at),
@@ -100,18 +97,19 @@ impl Logged {
                     || (!is_uncaught
                         && active_times(world, node).any(|(from, to)| (from..=to).contains(&at))))
         };
-        groups.sort_by_cached_key(|Group { first, .. }| {
+        groups.sort_by_cached_key(|group| {
+            let first = &group[0];
             (first.class, may_be_handled(first), first.at, first.place.is_none(), first.line)
         });
-        let cause = groups.iter().position(can_be_cause).map(|index| {
+        let cause = groups.iter().position(|group| can_be_cause(&group[0])).map(|index| {
             let group = groups.remove(index);
-            let is_mistake = group.first.class == Class::Bug && !may_be_handled(&group.first);
-            group.into_cause(is_mistake, names)
+            let is_mistake = group[0].class == Class::Bug && !may_be_handled(&group[0]);
+            LoggedCause::of(&group, is_mistake, names)
         });
 
-        groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
+        groups.sort_by_key(|group| (group[0].class, Reverse(group.len())));
         groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
-        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect(), ignored }
+        Self { cause, others: groups.iter().map(|group| describe(group, names)).collect(), ignored }
     }
 }
 
@@ -266,7 +264,7 @@ fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
 ///
 /// Other threads can log more while a node exits, so a sure error wins over a line such as `Error: shutting down` within
 /// [`SHUTDOWN_MAX`].
-fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
+fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Error> {
     let explains = |error: &Error| match failure.kind {
         FailureKind::Crash => error.is_exception && error.at + EXIT_DELAY_MAX >= failure.at,
         FailureKind::Timeout(_) => error.is_exception || error.class == Class::Bug,
@@ -278,62 +276,36 @@ fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
         .filter(|error| error.class != Class::Routine && explains(error))
         .collect();
     let last = errors.last()?.at;
-    errors.into_iter().filter(|error| error.at + SHUTDOWN_MAX >= last).max_by_key(is_sure).map(Group::new)
+    errors.into_iter().filter(|error| error.at + SHUTDOWN_MAX >= last).max_by_key(is_sure)
 }
 
-/// Errors that differ only in their values.
-pub(super) struct Group {
-    pub(super) first: Error,
-    count: usize,
-    nodes: BTreeSet<usize>,
-}
-
-pub(super) fn group(errors: impl IntoIterator<Item = Error>) -> Vec<Group> {
-    let mut groups = BTreeMap::<_, Group>::new();
+/// Groups the errors that differ only in their values. The earliest one of a group is its first.
+pub(super) fn group(errors: impl Iterator<Item = Error>) -> Vec<Vec<Error>> {
+    let mut errors: Vec<_> = errors.collect();
+    errors.sort_by_key(|error| error.at);
     // Each class has its own limit, so that a flood of warnings hides no exception.
-    let mut counts = BTreeMap::new();
-    for error in errors {
-        let key = error.identity();
-        let count = counts.entry(error.class).or_insert(0);
-        if let Some(group) = groups.get_mut(&key) {
-            group.add(error);
-        } else if *count < TEXTS_MAX {
-            *count += 1;
-            groups.insert(key, Group::new(error));
-        }
-    }
-    groups.into_values().collect()
+    let classes = group_by(errors, usize::MAX, |error| error.class).into_iter();
+    classes.flat_map(|errors| group_by(errors, TEXTS_MAX, Error::identity)).collect()
 }
 
-impl Group {
-    fn new(first: Error) -> Self {
-        Self { count: 1, nodes: [first.node].into(), first }
-    }
+pub(super) fn describe(group: &[Error], names: &Names) -> String {
+    let Error { node, at, text, place, .. } = &group[0];
+    let place = place
+        .as_ref()
+        .filter(|place| !text.contains(*place))
+        .map(|place| format!(" ({place})"))
+        .unwrap_or_default();
+    let nodes: BTreeSet<_> = group.iter().map(|error| error.node).collect();
+    let count = match group.len() {
+        1 => String::new(),
+        count => format!("; {} on {}", counted(count, "time"), counted(nodes.len(), "node")),
+    };
+    format!("on stderr of n{node} at {}: {}{place}{count}", names.time(*at), shortened(text))
+}
 
-    fn add(&mut self, error: Error) {
-        self.count += 1;
-        self.nodes.insert(error.node);
-        if error.at < self.first.at {
-            self.first = error;
-        }
-    }
-
-    pub(super) fn describe(&self, names: &Names) -> String {
-        let Error { node, at, text, place, .. } = &self.first;
-        let place = place
-            .as_ref()
-            .filter(|place| !text.contains(*place))
-            .map(|place| format!(" ({place})"))
-            .unwrap_or_default();
-        let count = match (self.count, self.nodes.len()) {
-            (1, _) => String::new(),
-            (count, nodes) => format!("; {} on {}", counted(count, "time"), counted(nodes, "node")),
-        };
-        format!("on stderr of n{node} at {}: {}{place}{count}", names.time(*at), shortened(text))
-    }
-
-    fn into_cause(self, is_mistake: bool, names: &Names) -> LoggedCause {
-        LoggedCause { node: self.first.node, at: self.first.at, sentence: self.describe(names), is_mistake }
+impl LoggedCause {
+    fn of(group: &[Error], is_mistake: bool, names: &Names) -> Self {
+        Self { node: group[0].node, at: group[0].at, sentence: describe(group, names), is_mistake }
     }
 }
 
@@ -520,12 +492,12 @@ mod tests {
             (vec!["Error: slow", "Error: no such file"], "Error: no such file"),
         ] {
             let stderr = Stderr { times: vec![Instant::START; lines.len()], lines };
-            assert_eq!(fatal_error(&stderr, &failure).unwrap().first.text, expected);
+            assert_eq!(fatal_error(&stderr, &failure).unwrap().text, expected);
         }
 
         let times = vec![Instant::START, Instant::START + Duration::from_millis(500)];
         let stderr = Stderr { times, lines: vec!["TypeError: handled", "Error: no log"] };
-        assert_eq!(fatal_error(&stderr, &failure).unwrap().first.text, "Error: no log");
+        assert_eq!(fatal_error(&stderr, &failure).unwrap().text, "Error: no log");
     }
 
     #[test]
@@ -538,7 +510,7 @@ mod tests {
 
         assert_eq!(groups.len(), TEXTS_MAX + 1);
         assert_eq!(
-            groups[0].describe(&Names::default()),
+            describe(&groups[0], &Names::default()),
             "on stderr of n0 at 0.000 s: KeyError: 1; 2 times on 1 node"
         );
     }

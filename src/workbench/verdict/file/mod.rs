@@ -1,10 +1,10 @@
 //! The verdict of a file, which has one history or a history for each key, and its recorded errors.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::errors::{quote, shortened, times};
+use super::errors::{group_by, quote, shortened, times};
 use super::{Judgement, Reason, evidence};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
@@ -82,19 +82,12 @@ fn describe_errors<'a>(file: impl Iterator<Item = &'a Invocation>, names: &Names
     let mut errors: Vec<_> =
         file.filter_map(|invocation| Some((invocation, recorded_error(invocation)?))).collect();
     errors.sort_by_key(|(invocation, _)| invocation.interval.completed);
-    let mut groups = BTreeMap::<_, Group<'_>>::new();
-    for &(invocation, text) in &errors {
-        let key = group_key(invocation, text);
-        if groups.len() < GROUPS_MAX || groups.contains_key(&key) {
-            groups.entry(key).or_default().push((invocation, text));
-        }
-    }
-
-    let mut groups: Vec<_> = groups.into_values().collect();
+    let count = errors.len();
+    let mut groups = group_by(errors, GROUPS_MAX, |&(invocation, text)| group_key(invocation, text));
     groups.sort_by_key(|group| (Reverse(group.len()), group[0].0.interval.completed));
     groups.truncate(LISTED_MAX);
 
-    let others = errors.len() - groups.iter().map(Vec::len).sum::<usize>();
+    let others = count - groups.iter().map(Vec::len).sum::<usize>();
     let others = (others > 0).then(|| format!("… and {}", counted(others, "other recorded error")));
     groups.iter().map(|group| describe(group, names)).chain(others).collect()
 }
