@@ -33,13 +33,13 @@ impl Results {
             let has_evidence = gaps.iter().any(Gap::blocks_pass);
             self.gaps.extend(gaps);
             if self.verdict == Verdict::Valid && !has_evidence {
-                self.add_unhandled_types(rules);
+                self.add_unhandled_types(rules, world.workload().properties().needs_each_node);
             }
         }
     }
 
     /// Notes the types that a node has not handled. They are a gap unless another test handles them.
-    fn add_unhandled_types(&mut self, rules: Rules<'_>) {
+    fn add_unhandled_types(&mut self, rules: Rules<'_>, needs_each_node: bool) {
         let is_shown =
             |row: &&Failed| row.is_unhandled && !matches!(row.cause, Cause::Fault | Cause::Election);
         let mut rows: Vec<_> = rules.table.iter().filter(is_shown).collect();
@@ -53,8 +53,8 @@ impl Results {
             self.gaps.extend(
                 (self.purpose == Purpose::Regression).then(|| Gap::new(GapKind::Unobserved, &effect)),
             );
-            // A follower can ignore each request in each test.
-            let failures = rows.iter().filter(|row| rules.is_open(row) && row.cause != Cause::LeaderChange);
+            let may_be_follower = |row: &Failed| row.cause == Cause::LeaderChange && !needs_each_node;
+            let failures = rows.iter().filter(|row| rules.is_open(row) && !may_be_follower(row));
             self.unhandled.insert(effect, (failures.count(), text));
         }
     }

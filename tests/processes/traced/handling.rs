@@ -134,6 +134,18 @@ fn refusals_do_not_hide_hung_requests() {
 }
 
 #[test]
+fn no_election_excuses_a_node_of_kafka_that_ignores_each_send() {
+    let root = &numbered_folder();
+    let node = REGISTERS.replace(
+        "elif message['dest'] != 'n0': reply.update(type='error', code=13)",
+        "elif message['dest'] != 'n0' and kind == 'send': continue",
+    );
+    let Some(()) = python(&root.join("node.py"), &node) else { return };
+    write_suite(root, "seeds = 2\ntest = '-w kafka --node-count 2 --rate 20 --time-limit 10'");
+    assert!(stdout(root, &format!("grade suite.toml {BIN}"), "", 2).contains("never handled: send at n1"));
+}
+
+#[test]
 fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
     let root = &numbered_folder();
     let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };

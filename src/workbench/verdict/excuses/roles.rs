@@ -40,11 +40,8 @@ impl<'a> Roles<'a> {
             roles.served.entry(one.node).or_default().push(one.interval.completed);
             roles.first.entry((one.node, one.operation.f)).or_insert(one.interval.completed);
             let end = (one.interval.completed, one.node);
-            roles
-                .latest
-                .entry(one.operation.f)
-                .and_modify(|latest| *latest = end.max(*latest))
-                .or_insert(end);
+            let latest = roles.latest.entry(one.operation.f).or_insert(end);
+            *latest = end.max(*latest);
         }
         roles.served.values_mut().for_each(|times| times.sort_unstable());
         roles
@@ -52,12 +49,12 @@ impl<'a> Roles<'a> {
 
     /// Whether a request precedes the first one that its node has served, within the time of an election.
     ///
-    /// A node can serve some types without a leader. That is no reason for error 13.
+    /// A node can serve some types without a leader. That is no reason for error 13, or to ignore a type for ever.
     pub(super) fn lacks_first_leader(&self, request: &EndedRequest) -> bool {
         let (world, invoked) = (self.world, request.interval.invoked);
         let of_type = self.first.get(&(request.node, request.kind));
         let first = (of_type.filter(|_| request.error_code() != Some(ErrorCode::CRASH)))
-            .or_else(|| self.served_by(request.node).first())
+            .or_else(|| self.served_by(request.node).first().filter(|_| request.error_code().is_some()))
             .or_else(|| self.first.values().min());
         world.workload().may_need_a_leader()
             && invoked < world.history()[0].interval.invoked + recovery_time(world.settings())
