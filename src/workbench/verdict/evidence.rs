@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::history::{ErrorKind, Invocation, Names};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::properties::Form;
 use crate::workbench::workload::{Workload, properties};
@@ -14,6 +14,14 @@ pub(super) const READ: &str = "read";
 
 /// The kinds of operations that write.
 const WRITES: [&str; 7] = ["add", "append", "cas", "enqueue", "put", "transfer", "write"];
+
+/// Returns the reason for the verdict unknown, if the check needs invocations that the file lacks.
+pub(super) fn missing_order(workload: &dyn Workload, settings: &Settings, names: &Names) -> Option<String> {
+    let line = names.unordered_line.filter(|_| properties(workload).needs_realtime_order(settings))?;
+    Some(format!(
+        "the operation on line {line} has no invocation, so the order of the operations was not checked"
+    ))
+}
 
 /// Returns the reason why a recorded history is not sufficient for the verdict valid.
 ///
@@ -141,4 +149,36 @@ pub(super) fn results_by_kind(
         *kinds.entry(invocation.operation.f).or_default() |= has_result(invocation);
     }
     kinds
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::workbench::checker::Verdict;
+    use crate::workbench::checker::models::Model;
+    use crate::workbench::history_file::{self, Limits, Values};
+    use crate::workbench::verdict::Judgement;
+    use crate::workbench::workload::lin_kv::LinKv;
+    use crate::workbench::workload::list_append::ListAppend;
+
+    fn verdict(workload: &dyn Workload, models: &str, file: &str) -> Verdict {
+        let mut settings = Settings::default();
+        settings.transactions.models = Model::parse_list(models).unwrap();
+        let recorded = history_file::read(file.as_bytes(), workload, Limits::default(), Values::Any).unwrap();
+        let (_, history) = &recorded.histories[0];
+        Judgement::of(history, workload, &settings, Arc::new(recorded.names)).verdict
+    }
+
+    #[test]
+    fn completions_alone_do_not_show_the_order_in_real_time() {
+        let register = |last| format!("0 :ok :write 1\n1 :ok :write 2\n2 :ok :read {last}");
+        assert_eq!(verdict(&LinKv, "serializable", &register(1)), Verdict::Unknown);
+        assert_eq!(verdict(&LinKv, "serializable", &register(3)), Verdict::Invalid);
+
+        let list = "0 :ok :txn [[:append 1 1]]\n1 :ok :txn [[:r 1 [1]]]";
+        assert_eq!(verdict(&ListAppend, "strict-serializable", list), Verdict::Unknown);
+        assert_eq!(verdict(&ListAppend, "serializable", list), Verdict::Valid);
+    }
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::counts::count_operations;
 use super::decision::Decision;
+use super::evidence;
 use super::gap::Gap;
 use super::note::{Note, Topics};
 use super::observed::Observations;
-use super::{evidence, order};
 use crate::workbench::checker::{Verdict, stats};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{Invocation, Names};
@@ -74,7 +74,7 @@ impl Judgement {
         let mut notes = Vec::<Note>::new();
         // Only a recorded history has unknown faults. For a test, `Results` judges the evidence.
         if verdict == Verdict::Valid && test.is_none() {
-            let mut missing = order::missing(workload, settings, &names);
+            let mut missing = evidence::missing_order(workload, settings, &names);
             // The rules of evidence depend on what each kind of operation does.
             let has_known_kinds = !properties(workload).has_unknown_kinds;
             if missing.is_none() && has_known_kinds {
