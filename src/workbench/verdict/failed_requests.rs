@@ -24,7 +24,8 @@ impl Results {
         let index = || self.call_index(world);
         let (table, exceptions) = (failed_requests(world, &index), Exceptions::of(world, &index));
         let has_trace = |request: &EndedRequest| exceptions.confirm(request);
-        let rules = Rules::new(world, &table, &has_trace);
+        let mut rules = Rules::new(world, &table, &has_trace);
+        rules.is_one_of_several &= self.purpose != Purpose::Regression;
 
         self.add_hung_requests(world, rules);
         // An unknown test can be replaced or outvoted, so it keeps its evidence.

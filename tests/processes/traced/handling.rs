@@ -249,6 +249,25 @@ fn the_timeouts_of_an_unhandled_type_add_up_over_tests_and_shards() {
 }
 
 #[test]
+fn a_grade_counts_errors_over_its_tests_and_a_saved_plan_by_itself() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), &NODE.replace("'none' if left", "'0' if left")) else {
+        return;
+    };
+    write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
+    for (starts, status) in [("\n", 0), ("\n\n", 2)] {
+        fs::write(root.join("starts.txt"), starts).unwrap();
+        let output = stdout(root, &format!("grade suite.toml {BIN} ok starts"), "", status);
+        assert_eq!(output.contains(GAP), status == 2, "{output}");
+    }
+
+    let operations = [0, 1, 1, 1].map(|worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1}));
+    let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "requires_progress": true, "operations": operations});
+    fs::write(root.join("a.json"), plan.to_string()).unwrap();
+    assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
+}
+
+#[test]
 fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
     let root = &numbered_folder();
     // The first test starts two nodes. In it, n1 ignores `add`, and in the second one n0.

@@ -53,7 +53,7 @@ impl<'a> Rules<'a> {
     ) -> Self {
         let recovery = recovery_time(world.settings());
         let (search, can_have_followers) = (&world.settings().search, can_have_followers(world));
-        let is_one_of_several = search.is_of_task || search.is_drawn_in_virtual_time();
+        let is_one_of_several = search.is_of_task || search.is_graded || search.is_drawn_in_virtual_time();
         Self { table, has_trace, recovery, can_have_followers, is_one_of_several, needs_proof: false }
     }
 

@@ -41,7 +41,7 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let no_list = "commits are not listed: no list_committed_offsets succeeded";
 
     test.all_failed("commits are not stored: no commit_offsets succeeded", REQUESTS_MIN, &polls)
-        .or_else(|| test.all_failed(no_list, REQUESTS_MIN, &Vec::from_iter(lists)))
+        .or_else(|| test.all_failed(no_list, REQUESTS_MIN, &lists.collect::<Vec<_>>()))
         .or_else(|| ignored(&listed, &commits, test))
         .or_else(|| outdated(&listed, &commits, test))
         .or_else(|| listed.iter().find_map(|listed| invented(listed, &commits, test)))

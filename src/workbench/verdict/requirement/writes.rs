@@ -45,7 +45,7 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
         writes.values().flatten().map(|write| (write.transaction, write.result() == Completion::Ok));
     let min = if test.is_drawn { REQUESTS_MIN } else { 1 };
     let sentence = "writes are not stored: no transaction with a write succeeded";
-    test.all_failed(sentence, min, &Vec::from_iter(attempts))
+    test.all_failed(sentence, min, &attempts.collect::<Vec<_>>())
         .or_else(|| outdated(test, &writes))
         .or_else(|| not_shown(test, Requirement::StoresWrites))
 }
