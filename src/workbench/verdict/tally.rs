@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Results;
 use super::decision::Decision;
 use super::failures::FAILURES_MIN;
 use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
 use super::observed::{Observations, handled_effect, handled_effects};
+use super::{Results, Unhandled};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::world::World;
@@ -37,9 +37,6 @@ pub(crate) struct Tally {
     #[serde(default, skip_serializing)]
     pub(crate) handling: Handling,
 }
-
-/// For the effect of each unhandled type, the number of its failures without an excuse, and a description of the first ones.
-pub(crate) type Unhandled = BTreeMap<String, (usize, String)>;
 
 /// The types of requests that were handled, and that have failed, each with its node. A failure also has its code.
 #[derive(Clone, Debug, Default, Deserialize)]
