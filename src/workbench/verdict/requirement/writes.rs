@@ -84,9 +84,9 @@ pub(super) fn not_shown(test: Observed<'_>, requirement: Requirement) -> Option<
         let is_due = last.result() == Completion::Ok && (last.transaction.node == read.node) == is_local;
         (is_due && writes.all(|write| write.can_replicate(test.faults))).then_some(last)
     });
-    let lack = if is_local { "stored" } else { "replicated" };
+    let label = if is_local { "writes are not stored" } else { "writes are not replicated" };
     let violation = |first: &FinalRead<'_>, finding: &str| {
-        first.violation(format!("writes are not {lack}: {finding}; {}", first.describe(test)), test)
+        first.violation(format!("{label}: {finding}; {}", first.describe(test)), test)
     };
     if !is_local && directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
         return Some(violation(&reads[0], "no read returned a committed write of another node"));
