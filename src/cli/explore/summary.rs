@@ -19,8 +19,7 @@ use crate::workbench::explore::search::{Findings, Shard};
 use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::text::format::with_path;
 
-/// The newest version. Only a summary with unhandled types needs it, because a reader of version 1 ignores them.
-const VERSION: u32 = 2;
+const VERSION: u32 = 1;
 
 const SUMMARY_MEBIBYTES_MAX: usize = 16;
 
@@ -72,10 +71,9 @@ impl<'a> SummaryFile<'a> {
             Stage::Complete => None,
         };
 
-        let version = if findings.tally.unhandled.is_empty() { 1 } else { VERSION };
         let (search, build, findings) = (self.search.clone(), self.build.clone(), findings.clone());
         let summary =
-            Summary { version, search, shard: self.shard, error, build, lists_gaps: true, findings };
+            Summary { version: VERSION, search, shard: self.shard, error, build, lists_gaps: true, findings };
         replace_file(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
     }
 
@@ -125,13 +123,8 @@ fn parse(text: &str) -> Result<Summary, String> {
     if seed.is_some() {
         return Err("found the result of one seed, as --json prints it".to_owned());
     }
-    if let Some(version) =
-        version.map(RawValue::get).filter(|version| !matches!(version.parse(), Ok(1..=VERSION)))
-    {
-        return Err(format!(
-            "found version {}, and this program reads versions 1 to {VERSION}",
-            excerpt(version)
-        ));
+    if let Some(version) = version.map(RawValue::get).filter(|version| version.parse() != Ok(VERSION)) {
+        return Err(format!("found version {}, and this program reads version {VERSION}", excerpt(version)));
     }
     let required = [("version", version.is_some()), ("search", search.is_some()), ("shard", shard.is_some())];
     if let Some((name, _)) = required.into_iter().find(|(_, is_present)| !is_present) {

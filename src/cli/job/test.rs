@@ -315,7 +315,6 @@ impl<'a> Job<'a> {
 
     pub(super) fn plan_of(&self, offset: u64) -> Plan {
         let mut plan = self.plan.with_later_seed(offset);
-        plan.settings.search.is_graded = self.is_graded;
         if let Some(limit) = self.short_limit_of(plan.settings.seed) {
             // A short test has as many faults as a whole one, so that one of them is as likely to hit its last operations.
             let Settings { time_limit, fault_interval, .. } = &mut plan.settings;

@@ -35,7 +35,7 @@ pub(super) fn select<'j, 'a>(
         if saved.is_some()
             && run_saved(&runner, &job.plan)?.is_none_or(|run| run.results.verdict == Verdict::Invalid)
         {
-            return Ok((job, job.plan.clone(), Some(Replay::FAILED_AT_ONCE)));
+            return Ok((job, job.plan.clone(), Some(Replay::failed_at_once())));
         }
         let job = saved.unwrap_or(job);
         let plan = &job.plan;

@@ -175,8 +175,6 @@ pub struct SearchOptions {
     pub(crate) requirements: Requirements,
     /// Whether the test belongs to a task, so that no node may refer its clients to a leader that the workload lacks.
     pub(crate) is_of_task: bool,
-    /// Whether a grade adds the test to the others of its task, also if that task has no rules.
-    pub(crate) is_graded: bool,
 }
 
 impl SearchOptions {

@@ -1,5 +1,7 @@
 //! Counts the operations of each kind, with the excuses of those that failed.
 
+use std::collections::BTreeMap;
+
 use super::excuses::excuses_of_operations;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats;
@@ -51,4 +53,15 @@ pub(super) fn count_operations(
     });
     stats.verdict = Verdict::from_flags(!stats.is_available, !stats.without_success.is_empty());
     stats
+}
+
+/// The sums saturate, because the numbers can come from a file.
+pub(crate) fn add_counts(
+    counts: &mut BTreeMap<String, usize>,
+    added: impl IntoIterator<Item = (impl Into<String>, usize)>,
+) {
+    for (key, count) in added {
+        let sum = counts.entry(key.into()).or_default();
+        *sum = sum.saturating_add(count);
+    }
 }

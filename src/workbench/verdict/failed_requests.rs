@@ -5,9 +5,7 @@ use super::excuses::{Cause, Failed, failed_requests};
 use super::failures::{Rules, describe, describe_unexplained, gap_of_stopped};
 use super::gap::Gap;
 use super::gap_kind::GapKind;
-use super::note::Note;
-use super::observed::handled_effect;
-use super::reason::Purpose;
+use super::handling::Handling;
 use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
 use crate::workbench::history::Invocation;
@@ -24,39 +22,16 @@ impl Results {
         let index = || self.call_index(world);
         let (table, exceptions) = (failed_requests(world, &index), Exceptions::of(world, &index));
         let has_trace = |request: &EndedRequest| exceptions.confirm(request);
-        let mut rules = Rules::new(world, &table, &has_trace);
-        rules.is_one_of_several &= self.purpose != Purpose::Regression;
+        let rules = Rules::new(world, &table, &has_trace);
 
         self.add_hung_requests(world, rules);
         // An unknown test can be replaced or outvoted, so it keeps its evidence.
         if self.verdict != Verdict::Invalid {
             let gaps = self.gaps_of(world, rules, &exceptions);
-            let has_evidence = gaps.iter().any(Gap::blocks_pass);
-            self.gaps.extend(gaps);
-            if self.verdict == Verdict::Valid && !has_evidence {
-                self.add_unhandled_types(rules, world.workload().properties().needs_each_node);
+            if !gaps.iter().any(Gap::blocks_pass) {
+                self.handling = Handling::of(world, rules);
             }
-        }
-    }
-
-    /// Notes the types that a node has not handled. They are a gap unless another test handles them.
-    fn add_unhandled_types(&mut self, rules: Rules<'_>, needs_each_node: bool) {
-        let is_shown =
-            |row: &&Failed| row.is_unhandled && !matches!(row.cause, Cause::Fault | Cause::Election);
-        let mut rows: Vec<_> = rules.table.iter().filter(is_shown).collect();
-        rows.sort_by_key(|row| row.request.kind);
-        for rows in rows.chunk_by(|one, other| one.request.kind == other.request.kind) {
-            let requests: Vec<_> = rows.iter().map(|row| &row.request).collect();
-            let (effect, text) =
-                (handled_effect(requests[0].kind), describe(&requests, false).unwrap_or_default());
-            self.add_notes([Note::unobserved(&effect, &format!("; no handled {text}"))]);
-            // A saved plan has no other test.
-            self.gaps.extend(
-                (self.purpose == Purpose::Regression).then(|| Gap::new(GapKind::Unobserved, &effect)),
-            );
-            let may_be_follower = |row: &Failed| row.cause == Cause::LeaderChange && !needs_each_node;
-            let failures = rows.iter().filter(|row| rules.is_open(row) && !may_be_follower(row));
-            self.unhandled.insert(effect, (failures.count(), text));
+            self.gaps.extend(gaps);
         }
     }
 

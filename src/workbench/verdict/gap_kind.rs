@@ -8,7 +8,7 @@ use super::decision::Decision;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum GapKind {
-    /// A type of request that some nodes have never handled, in any of several tests.
+    /// A type of request that some nodes have never handled. A further test can disprove it.
     Unhandled,
     /// A type of request that never succeeds again at some nodes.
     Stopped,

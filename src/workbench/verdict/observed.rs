@@ -9,7 +9,6 @@ use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, count_successes, micro_ops};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::{Workload, properties};
-use crate::workbench::world::World;
 
 /// The effect that a history of reads lacks.
 pub(super) const A_WRITE: &str = "a write";
@@ -19,19 +18,6 @@ const REMOTE_WRITE: &str = "a read of a value that a transaction on another node
 const REMOTE_ELEMENT: &str = "a dequeue of an element that was enqueued on another node";
 const SHARED_KEY: &str = "a key that two clients use";
 const COMMITTED_OFFSET: &str = "a committed offset above 0 in a response to list_committed_offsets";
-
-/// The effect of a type of request that succeeds or is refused. All nodes run one program, so the seed can decide which fails.
-pub(super) fn handled_effect(kind: &str) -> String {
-    format!("a handled {kind} at each node")
-}
-
-/// Returns the effects of the types that each node of a test has handled.
-pub(super) fn handled_effects(world: &World) -> impl Iterator<Item = String> {
-    let is_handled = |kind: &&'static str| {
-        world.settings().node_numbers().all(|node| world.requests_by_type().has_handled(node, kind))
-    };
-    world.requests_by_type().handled_at(world.settings().first_node).filter(is_handled).map(handled_effect)
-}
 
 /// What a history shows. An effect that it cannot show, such as replication with one node, is in no list.
 #[derive(Default)]

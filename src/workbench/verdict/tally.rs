@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::Results;
+use super::counts::add_counts;
 use super::decision::Decision;
-use super::failures::FAILURES_MIN;
 use super::gap::{Gap, Gaps};
 use super::gap_kind::GapKind;
-use super::observed::{Observations, handled_effect, handled_effects};
-use super::{Results, Unhandled};
+use super::handling::Handling;
+use super::observed::Observations;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::world::World;
@@ -31,32 +32,19 @@ pub(crate) struct Tally {
     /// The effects that a test has shown. `None` if a missing effect is no gap: for a reduced plan, and in older summaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) observed: Option<BTreeSet<String>>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) unhandled: Unhandled,
-    /// Only the summaries of earlier versions have this in place of effects.
-    #[serde(default, skip_serializing)]
+    #[serde(default)]
     pub(crate) handling: Handling,
-}
-
-/// The types of requests that were handled, and that have failed, each with its node. A failure also has its code.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(crate) struct Handling {
-    handled: Vec<(String, usize)>,
-    failed: Vec<(String, usize, Option<i64>)>,
 }
 
 impl Tally {
     /// Returns the faults and the effects of a test.
     pub(crate) fn shown_by(world: &World, results: &Results, plan: &Plan) -> Self {
-        let mut tally = Self { unhandled: results.unhandled.clone(), ..Self::default() };
+        let mut tally = Self { handling: results.handling.clone(), ..Self::default() };
         let Observations { observed, missing, .. } = Observations::of(world.history(), world.workload());
         add_counts(&mut tally.faults, world.faults().iter().map(|window| (window.fault.name(), 1)));
-        tally
-            .unobserved
-            .extend(missing.iter().chain(results.unhandled.keys()).map(|effect| (effect.clone(), 1)));
+        tally.unobserved.extend(missing.into_iter().map(|effect| (effect, 1)));
         // A reduced plan has only what its failure needs.
-        tally.observed =
-            (!plan.may_be_reduced()).then(|| observed.into_iter().chain(handled_effects(world)).collect());
+        tally.observed = (!plan.may_be_reduced()).then(|| observed.into_iter().collect());
         tally
     }
 
@@ -75,22 +63,16 @@ impl Tally {
     }
 
     /// Adds further tests, and replaces the gaps that they can disprove.
-    pub(crate) fn merge(&mut self, mut other: Self) {
-        self.defer_unhandled();
-        other.defer_unhandled();
-        for (effect, (count, text)) in other.unhandled {
-            let (sum, _) = self.unhandled.entry(effect).or_insert((0, text));
-            *sum = sum.saturating_add(count);
-        }
+    pub(crate) fn merge(&mut self, other: Self) {
+        let outdated = [self.handling.gaps(), other.handling.gaps()].concat();
+        self.handling.merge(&other.handling);
         self.worst = self.worst.max(other.worst);
         self.gaps.extend(other.gaps);
+        self.gaps.retain(|gap| !outdated.contains(gap));
         add_counts(&mut self.faults, other.faults);
         add_counts(&mut self.unobserved, other.unobserved);
-        let Handling { handled, failed } = other.handling;
-        add_counts(&mut self.unobserved, failed.iter().map(|(kind, ..)| (handled_effect(kind), 1)));
         if let Some(observed) = other.observed {
-            let handled = handled.iter().map(|(kind, _)| handled_effect(kind));
-            self.observed.get_or_insert_default().extend(observed.into_iter().chain(handled));
+            self.observed.get_or_insert_default().extend(observed);
         }
 
         let injected = Fault::EVERY.iter().copied().filter(|&fault| self.has_injected(fault));
@@ -99,18 +81,9 @@ impl Tally {
         if let Some(observed) = &self.observed {
             let missing = self.unobserved.keys().filter(|effect| !observed.contains(*effect));
             self.gaps.retain(|gap| gap.kind() != GapKind::Unobserved);
-            self.gaps.extend(missing.map(|effect| match self.unhandled.get(effect) {
-                Some((FAILURES_MIN.., text)) => Gap::new(GapKind::Unhandled, text),
-                _ => Gap::new(GapKind::Unobserved, effect),
-            }));
+            self.gaps.extend(missing.map(|effect| Gap::new(GapKind::Unobserved, effect)));
         }
-    }
-
-    /// Removes the gaps of [`unhandled`](Self::unhandled) types until the next [`merge`](Self::merge).
-    pub(crate) fn defer_unhandled(&mut self) {
-        self.gaps.retain(|gap| {
-            self.unhandled.values().all(|(_, text)| *gap != Gap::new(GapKind::Unhandled, text))
-        });
+        self.gaps.extend(self.handling.gaps());
     }
 
     /// Returns the outcome. Without a run, it is unknown.
@@ -122,17 +95,6 @@ impl Tally {
     pub(crate) fn has_injected(&self, kind: Fault) -> bool {
         let counts = |fault: &&Fault| **fault == kind || (kind == Fault::Kill && fault.kills());
         Fault::EVERY.iter().filter(counts).any(|fault| self.faults.contains_key(fault.name()))
-    }
-}
-
-/// The sums saturate, because the numbers can come from a file.
-pub(crate) fn add_counts(
-    counts: &mut BTreeMap<String, usize>,
-    added: impl IntoIterator<Item = (impl Into<String>, usize)>,
-) {
-    for (key, count) in added {
-        let sum = counts.entry(key.into()).or_default();
-        *sum = sum.saturating_add(count);
     }
 }
 
@@ -160,10 +122,16 @@ mod tests {
     }
 
     #[test]
-    fn the_types_of_an_earlier_summary_become_effects() {
-        let shard = |handled, failed| json!({"faults": {}, "observed": [], "handling": {"handled": handled, "failed": failed}});
-        let shards = [shard(json!([]), json!([["add", 1, null]])), shard(json!([["add", 1]]), json!([]))];
-        assert_eq!(gaps_after(&shards[..1], &[]), ["never observed: a handled add at each node"]);
+    fn three_failures_of_a_type_block_a_pass_until_a_test_handles_it() {
+        let failed =
+            json!({"faults": {}, "handling": {"failed": [["add", 1, null]], "evidence": {"add": {"n1": 1}}}});
+        let handled = json!({"faults": {}, "handling": {"handled": [["add", 1]]}});
+        let shards = [failed.clone(), failed.clone(), failed, handled];
+        assert_eq!(
+            gaps_after(&shards[..2], &[]),
+            ["never observed: a handled add at n1; the requests timed out"]
+        );
+        assert_eq!(gaps_after(&shards[..3], &[]), ["never handled: add at n1; the requests timed out"]);
         assert!(gaps_after(&shards, &[]).is_empty());
     }
 

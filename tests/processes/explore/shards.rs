@@ -126,7 +126,7 @@ fn files_that_are_not_shards_of_one_search_are_refused() {
     let explore = "messenger explore -w echo --seeds 1 --time-limit 2";
     let lines = format!(
         "{explore} --shard 1/2 --summary one --json > seeds; {explore} --shard 2/3 --summary thirds
-         {explore} --shard 2/2 --seed 5 --summary other; head -c 40 one > cut; : > empty; echo '{{\"version\":3}}' > newer"
+         {explore} --shard 2/2 --seed 5 --summary other; head -c 40 one > cut; : > empty; echo '{{\"version\":2}}' > newer"
     );
     shell(&folder, &lines, 0);
 
@@ -137,7 +137,7 @@ fn files_that_are_not_shards_of_one_search_are_refused() {
         ("seeds", "seeds: expected a file of `explore --summary`: found the result of one seed"),
         ("cut", "cut: expected a file of `explore --summary`: EOF"),
         ("empty", "the file is empty"),
-        ("newer", "newer: version 3 needs a newer messenger"),
+        ("newer", "newer: version 2 needs a newer messenger"),
         ("absent", "absent: "),
         (".", "no summary found"),
     ] {

@@ -47,7 +47,7 @@ for line in sys.stdin:
 const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
 const BIN: &str = "--sim --bin ./node.py --";
 const GAP: &str = "never handled: add at n1; the requests";
-const WARNING: &str = "never observed: a handled add at each node";
+const WARNING: &str = "never observed: a handled add at n";
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
@@ -151,12 +151,12 @@ fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
     let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };
     let test = "test -w lin-kv --node-count 2 --concurrency 4n --rate 100 --time-limit 2 --seed 1";
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 0);
-    assert!(output.contains("never observed: a handled write at each node"), "{output}");
+    assert!(output.contains("never observed: a handled write at n"), "{output}");
 
     // In `kafka`, each node has to serve.
     let test = test.replace("lin-kv", "kafka");
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 2);
-    assert!(output.contains("never handled: ") && output.contains("send at n1"), "{output}");
+    assert!(output.contains("never handled: poll at n1"), "{output}");
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_short_plan_needs_a_success_or_a_refusal_for_each_type() {
         ("10", GAP),
         ("12", GAP),
         ("13", "failed request: add at n1"),
-        ("0", "no handled add at n1; the requests"),
+        ("0", "never observed: a handled add at n1; the requests"),
     ] {
         assert!(run(&[], code, 2).contains(&format!("{gap} got error {code}")));
     }
@@ -263,6 +263,18 @@ fn a_grade_counts_errors_over_its_tests_and_a_saved_plan_by_itself() {
 
     let operations = [0, 1, 1, 1].map(|worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1}));
     let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "requires_progress": true, "operations": operations});
+    fs::write(root.join("a.json"), plan.to_string()).unwrap();
+    assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
+}
+
+#[test]
+fn failures_add_up_over_the_seeds_of_a_plan_but_not_over_tests_without_a_task() {
+    let Some(root) = &prepare() else { return };
+    stdout(root, &format!("test {COUNTER} --seed 1 --test-count 4 {BIN} none"), "", 0);
+
+    let operations = [0, 1].map(|worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1}));
+    let seeds = json!({"needed": 4, "tried": 8, "failed": 5});
+    let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "operations": operations, "seeds": seeds});
     fs::write(root.join("a.json"), plan.to_string()).unwrap();
     assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
 }

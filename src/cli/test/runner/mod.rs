@@ -405,8 +405,11 @@ impl<'a> Runner<'a> {
             outcome.gaps.extend(mem::take(&mut self.repetition_gaps));
             let mut shown = Tally::shown_by(&world, &results, &plan);
             if job.short_limit_of(seed).is_some() {
-                // A short test can show an effect, but need not. Its failed requests count.
-                shown.unobserved.retain(|effect, _| results.unhandled.contains_key(effect));
+                // A short test can show an effect, but need not.
+                shown.unobserved.clear();
+            }
+            if let Some(replay) = replay {
+                shown.handling.clone_from(&replay.handling);
             }
             self.combine(job, shown, &mut outcome);
             outcome.lines.hide_gaps(&outcome.gaps);
@@ -462,18 +465,21 @@ impl<'a> Runner<'a> {
     }
 
     /// Adds the gaps that only all tests of a job can show to the test that has just passed.
-    fn combine(&mut self, job: &Job<'_>, shown: Tally, outcome: &mut Outcome) {
-        if self.ended_tests() != job.count() {
-            return self.so_far.shown.merge(shown);
+    fn combine(&mut self, job: &Job<'_>, mut shown: Tally, outcome: &mut Outcome) {
+        let is_graded = self.args.graded.is_some();
+        // Without a task, each test has the gaps of its own unhandled types.
+        let own = (job.task.is_none() && !is_graded).then(|| mem::take(&mut shown.handling));
+        if self.ended_tests() == job.count() {
+            let mut tally = mem::take(&mut self.so_far.shown);
+            tally.merge(Tally { gaps: mem::take(&mut outcome.gaps), ..shown });
+            outcome.gaps = mem::take(&mut tally.gaps);
+            // Other processes of a grade can run the tests that disprove this gap.
+            outcome.gaps.retain(|gap| !is_graded || gap.kind() != GapKind::Unhandled);
+            outcome.shown = is_graded.then_some(tally);
+        } else {
+            self.so_far.shown.merge(shown);
         }
-        let mut tally = mem::take(&mut self.so_far.shown);
-        tally.merge(Tally { gaps: mem::take(&mut outcome.gaps), ..shown });
-        if self.args.graded.is_some() {
-            // Other processes can run further tests of the task.
-            tally.defer_unhandled();
-        }
-        outcome.gaps = mem::take(&mut tally.gaps);
-        outcome.shown = self.args.graded.is_some().then_some(tally);
+        outcome.gaps.extend(own.unwrap_or_default().gaps());
     }
 
     /// The number of distinct gaps of the last job, if its last line has to mention them.

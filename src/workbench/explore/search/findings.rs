@@ -13,10 +13,11 @@ use crate::workbench::environment::fault::Time;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Tried;
 use crate::workbench::history::{Invocation, count_successes, count_unsent};
+use crate::workbench::verdict::counts::add_counts;
 use crate::workbench::verdict::decision::Decision;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
-use crate::workbench::verdict::tally::{Tally, add_counts};
+use crate::workbench::verdict::tally::Tally;
 
 /// Maximum outside peers that a search names.
 const OUTSIDE_PEERS_MAX: usize = 16;

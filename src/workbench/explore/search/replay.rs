@@ -12,6 +12,7 @@ use crate::workbench::text::format::counted;
 use crate::workbench::verdict::Reason;
 use crate::workbench::verdict::gap::Gap;
 use crate::workbench::verdict::gap_kind::GapKind;
+use crate::workbench::verdict::handling::Handling;
 use crate::workbench::verdict::purpose::gap_of_run;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::seed_counts::SeedCounts;
@@ -29,6 +30,8 @@ pub(crate) struct Replay {
     /// The first seed that the checker could not decide.
     undecided: Option<u64>,
     seed_counts: SeedCounts,
+    /// The unhandled types of all seeds.
+    pub(crate) handling: Handling,
 }
 
 /// The result of a seed. The first seed of the first rank stands for all.
@@ -68,6 +71,7 @@ impl Replay {
             unknown: 0,
             undecided: None,
             seed_counts,
+            handling: Handling::default(),
         });
         let fails = |seeded: &Plan| {
             let offset = seeded.settings.seed.wrapping_sub(plan.settings.seed);
@@ -82,6 +86,7 @@ impl Replay {
             if run.results.reasons == [Reason::Undecided] {
                 replay.undecided = replay.undecided.into_iter().chain([seeded.settings.seed]).min();
             }
+            replay.handling.merge(&run.results.handling);
             rank == Rank::Failed
         };
         if !fails(&quiet) {
@@ -95,13 +100,16 @@ impl Replay {
     }
 
     /// The results of a plan whose own seed has failed.
-    pub(crate) const FAILED_AT_ONCE: Self = Self {
-        shown: (Rank::Failed, 0),
-        passed: 0,
-        unknown: 0,
-        undecided: None,
-        seed_counts: SeedCounts { needed: 1, tried: 0, failed: 0 },
-    };
+    pub(crate) fn failed_at_once() -> Self {
+        Self {
+            shown: (Rank::Failed, 0),
+            passed: 0,
+            unknown: 0,
+            undecided: None,
+            seed_counts: SeedCounts { needed: 1, tried: 0, failed: 0 },
+            handling: Handling::default(),
+        }
+    }
 
     /// Returns the plan with the seed that stands for all.
     pub(crate) fn shown(&self, plan: &Plan) -> Plan {

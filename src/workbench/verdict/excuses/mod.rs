@@ -37,8 +37,6 @@ pub(super) struct Failed {
     pub(super) is_last: bool,
     /// Whether any request of its type has succeeded at its node.
     pub(super) has_success: bool,
-    /// Whether its node has neither served nor refused any request of its type.
-    pub(super) is_unhandled: bool,
 }
 
 /// Why a request has failed. The first cause that fits counts.
@@ -121,13 +119,7 @@ pub(super) fn failed_requests<'a>(world: &'a World, index: LazyIndex<'a>) -> Vec
     let row = |request: EndedRequest| {
         let success = by_type.latest_success(&request);
         let is_last = success.is_none_or(|at| at < request.interval.invoked);
-        Failed {
-            request,
-            cause: cause(&request, is_last),
-            is_last,
-            has_success: success.is_some(),
-            is_unhandled: !by_type.has_handled(request.node, request.kind),
-        }
+        Failed { request, cause: cause(&request, is_last), is_last, has_success: success.is_some() }
     };
     requests.into_iter().map(row).collect()
 }

@@ -25,7 +25,7 @@ const ERRORS_MIN: usize = 5;
 const USUAL_FAILURES_MIN: usize = 10;
 
 /// Maximum nodes that a gap names.
-const NODES_MAX: usize = 10;
+pub(super) const NODES_MAX: usize = 10;
 
 /// The requests that break a rule, in the order of the table.
 pub(super) type Requests<'a> = Vec<&'a EndedRequest>;
@@ -39,8 +39,6 @@ pub(super) struct Rules<'a> {
     /// The time for which errors have to last.
     pub(super) recovery: Duration,
     pub(super) can_have_followers: bool,
-    /// Whether the test can be too short for a node to start, so that only a [`Tally`](super::tally::Tally) has the count.
-    pub(super) is_one_of_several: bool,
     /// Whether the causes that cannot be proved count as [`Cause::Unexplained`].
     pub(super) needs_proof: bool,
 }
@@ -52,9 +50,7 @@ impl<'a> Rules<'a> {
         has_trace: &'a dyn Fn(&EndedRequest) -> bool,
     ) -> Self {
         let recovery = recovery_time(world.settings());
-        let (search, can_have_followers) = (&world.settings().search, can_have_followers(world));
-        let is_one_of_several = search.is_of_task || search.is_graded || search.is_drawn_in_virtual_time();
-        Self { table, has_trace, recovery, can_have_followers, is_one_of_several, needs_proof: false }
+        Self { table, has_trace, recovery, can_have_followers: can_have_followers(world), needs_proof: false }
     }
 
     fn cause(&self, row: &Failed) -> Cause {
@@ -134,10 +130,9 @@ impl<'a> Rules<'a> {
         let without_call =
             counted.iter().filter(|row| !matches!(row.cause, Cause::FailedCall | Cause::Unrecorded)).count();
         let are_many = without_call >= ERRORS_MIN || counted.len() >= USUAL_FAILURES_MIN;
-        let are_enough = counted.len() >= FAILURES_MIN && !self.is_one_of_several;
         (last.len() >= FAILURES_MIN && timeouts >= timeouts_min)
             || (are_many && counted.iter().any(|row| is_late(row)))
-            || counted.iter().any(|row| row.is_unhandled && (are_enough || row.cause == Cause::Mistake))
+            || counted.iter().any(|row| !row.has_success && row.cause == Cause::Mistake)
     }
 }
 
@@ -184,7 +179,7 @@ pub(super) fn describe(requests: &[&EndedRequest], has_times: bool) -> Option<St
 }
 
 /// `timed out or got error 13`. A timeout has no code.
-fn describe_ends(codes: impl IntoIterator<Item = Option<i64>>) -> String {
+pub(super) fn describe_ends(codes: impl IntoIterator<Item = Option<i64>>) -> String {
     const CODES_MAX: usize = 5;
     let describe =
         |code: Option<i64>| code.map_or("timed out".to_owned(), |code| format!("got error {code}"));

@@ -18,16 +18,13 @@ fn row(second: usize, end: RequestEnd, cause: Cause) -> Failed {
         cause,
         is_last: true,
         has_success: true,
-        is_unhandled: false,
     }
 }
 
 /// Returns whether a table has unexplained requests, and whether it has stopped ones.
 fn judge(table: &[Failed], has_trace: bool, can_have_followers: bool) -> (bool, bool) {
     let recovery = Duration::from_secs(5);
-    let (has_trace, is_one_of_several) = (&|_: &_| has_trace, false);
-    let rules =
-        Rules { table, has_trace, recovery, can_have_followers, is_one_of_several, needs_proof: false };
+    let rules = Rules { table, has_trace: &|_| has_trace, recovery, can_have_followers, needs_proof: false };
     (!rules.unexplained().is_empty(), !rules.stopped().is_empty())
 }
 
@@ -77,16 +74,12 @@ fn without_any_success_errors_last_since_the_first_excused_one() {
 }
 
 #[test]
-fn a_type_without_any_success_needs_one_mistake_or_three_failures() {
+fn one_mistake_stops_a_type_without_any_success() {
     let stops = |seconds: &[usize], cause| {
-        let table = rows(seconds, CRASH, cause).into_iter().map(|row| Failed { is_unhandled: true, ..row });
+        let table = rows(seconds, CRASH, cause).into_iter().map(|row| Failed { has_success: false, ..row });
         judge(&table.collect::<Vec<_>>(), false, false).1
     };
-    assert!(
-        stops(&[1], Cause::Mistake)
-            && stops(&[1, 2, 3], Cause::FailedCall)
-            && !stops(&[1, 2], Cause::FailedCall)
-    );
+    assert!(stops(&[1], Cause::Mistake) && !stops(&[1, 2], Cause::FailedCall));
 }
 
 #[test]

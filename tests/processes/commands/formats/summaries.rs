@@ -29,15 +29,7 @@ fn each_result_of_a_shard_is_read() {
 
     for shards in of_each_version("shards") {
         let file = shards.join("1.json");
-        let (mut stored, mut merged) = (read_json(&file), merge(&file));
-        // Each handled type of an earlier version becomes an observed effect.
-        let handling = stored.as_object_mut().unwrap().remove("handling").unwrap_or_default();
-        for handled in handling["handled"].as_array().into_iter().flatten().filter(|handled| handled[1] == 1)
-        {
-            let effect = format!("a handled {} at each node", handled[0].as_str().unwrap());
-            let observed = merged["observed"].as_array_mut().unwrap();
-            observed.remove(observed.iter().position(|other| *other == effect).unwrap());
-        }
+        let (stored, merged) = (read_json(&file), merge(&file));
         let fields = stored.as_object().unwrap().iter();
         for (name, value) in fields.filter(|(name, _)| !ABOUT_THE_FILE.contains(&name.as_str())) {
             assert!(includes(&merged[name], value), "{name} of {}: {merged}", file.display());
