@@ -25,6 +25,8 @@ pub(crate) struct Handling {
     failed: BTreeSet<(String, usize, Option<i64>)>,
     /// For each type and the name of a node, the number of these requests that have no excuse.
     evidence: BTreeMap<String, BTreeMap<String, usize>>,
+    /// Only version 0.2.0 writes this: for each type, a test whose hung requests no other test disproves.
+    hung: BTreeMap<String, String>,
 }
 
 impl Handling {
@@ -58,6 +60,7 @@ impl Handling {
     pub(crate) fn merge(&mut self, other: &Self) {
         self.handled.extend(other.handled.iter().cloned());
         self.failed.extend(other.failed.iter().cloned());
+        self.hung.extend(other.hung.clone());
         self.failed.retain(|(kind, node, _)| !self.handled.contains(&(kind.clone(), *node)));
         for (kind, counts) in &other.evidence {
             add_counts(self.evidence.entry(kind.clone()).or_default(), counts.clone());
@@ -69,15 +72,17 @@ impl Handling {
         let gap = |kind: &String| {
             let failed = self.failed.iter().filter(|(other, ..)| other == kind);
             let (nodes, codes): (BTreeSet<_>, Vec<_>) = failed.map(|&(_, node, code)| (node, code)).unzip();
-            let names = list_at_most(nodes.iter().map(|node| format!("n{node}")), NODES_MAX);
-            let text = format!("{kind} at {names}; the requests {}", describe_ends(codes));
-            let counts = self.evidence.get(kind).into_iter().flat_map(BTreeMap::values);
+            let names = nodes.iter().map(|node| format!("n{node}"));
+            let counts = names.clone().filter_map(|name| self.evidence.get(kind)?.get(&name));
+            let (names, ends) = (list_at_most(names, NODES_MAX), describe_ends(codes));
+            let text = format!("{kind} at {names}; the requests {ends}");
             match counts.copied().fold(0, usize::saturating_add) {
                 FAILURES_MIN.. => Gap::new(GapKind::Unhandled, text),
                 _ => Gap::new(GapKind::Unobserved, format!("a handled {text}")),
             }
         };
         let kinds: BTreeSet<_> = self.failed.iter().map(|(kind, ..)| kind).collect();
-        kinds.into_iter().map(gap).collect()
+        let hung = self.hung.values().map(|text| Gap::new(GapKind::Stopped, text));
+        kinds.into_iter().map(gap).chain(hung).collect()
     }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::gaps::{assert_gap, stdout, write_suite};
 use crate::support::{numbered_folder, python};
@@ -277,6 +277,39 @@ fn failures_add_up_over_the_seeds_of_a_plan_but_not_over_tests_without_a_task() 
     let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "operations": operations, "seeds": seeds});
     fs::write(root.join("a.json"), plan.to_string()).unwrap();
     assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
+}
+
+#[test]
+fn a_merge_keeps_hung_requests_of_the_release_and_drops_the_failures_of_a_disproved_node() {
+    let Some(root) = &prepare() else { return };
+    let search = format!("explore {COUNTER} --nemesis none --seeds 1");
+    for shard in 1..=2 {
+        stdout(root, &format!("{search} --shard {shard}/2 --summary {shard}.json {BIN} ok"), "", 0);
+    }
+    let merge_with = |handling, status| {
+        let mut shard: Value = serde_json::from_slice(&fs::read(root.join("1.json")).unwrap()).unwrap();
+        shard["handling"] = handling;
+        fs::write(root.join("1.json"), shard.to_string()).unwrap();
+        stdout(root, "merge 1.json 2.json", "", status)
+    };
+    let hung = merge_with(json!({"hung": {"add": "in seed 1, add at n1"}}), 2);
+    assert!(hung.contains("stopped handling: in seed 1, add at n1"), "{hung}");
+
+    // The other shard has no n2.
+    let failed = json!({"failed": [["add", 1, 0], ["add", 2, 0]], "evidence": {"add": {"n1": 2, "n2": 2}}});
+    assert!(merge_with(failed, 0).contains("never observed: a handled add at n2;"));
+}
+
+#[test]
+fn a_search_does_not_pass_a_type_that_fails_only_in_the_first_start() {
+    let root = &numbered_folder();
+    let Some(()) = python(&root.join("node.py"), &NODE.replace("'none' if left", "'0' if left")) else {
+        return;
+    };
+    fs::write(root.join("starts.txt"), "\n").unwrap();
+    let output =
+        stdout(root, &format!("explore {COUNTER} --nemesis reorder --seeds 2 {BIN} ok starts"), "", 2);
+    assert!(output.contains("before the first seed, never handled: add at n1"), "{output}");
 }
 
 #[test]

@@ -436,7 +436,9 @@ impl<'a> Runner<'a> {
 
         // Each file is written, also after an error in an earlier one. The first error counts.
         let recorded = recorded.and(report::origin::record(&world, &outcome, Some(&plan), &folder));
-        let written = recorded.and(if has_only_plan && outcome.is_passed() {
+        // A grade can still fail for the types that this test has not handled.
+        let is_suspect = results.handling.gaps().iter().any(Gap::blocks_pass);
+        let written = recorded.and(if has_only_plan && outcome.is_passed() && !is_suspect {
             report.write_short(&folder, &outcome, &self.command_for_full_report(job, &folder))
         } else {
             let rest = if has_only_plan { report::write_history_and_events(&world, &folder) } else { Ok(()) };

@@ -71,7 +71,9 @@ pub(crate) fn observe(runner: &Runner<'_>, swarm: &mut Swarm) -> io::Result<Firs
 
 /// Returns a test before the first seed if it shows a fault. It can be too short for successes, or for values to spread.
 pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<Run> {
-    let results = Results::of(&world);
+    let mut results = Results::of(&world);
+    // No seed repeats the first start of a node.
+    results.gaps.extend(results.handling.gaps());
     let is_fault = |reason: &Reason| match reason {
         Reason::Anomaly => !results.lacks_values(&world),
         // Error 11 can be that of a node that is not ready.
@@ -82,7 +84,7 @@ pub(super) fn if_failed(world: World, output: Option<ProcessOutput>) -> Option<R
         reason => matches!(reason, Reason::Ended(Verdict::Invalid) | Reason::ProtocolError),
     };
     let is_certain = |gap: &Gap| match gap.kind() {
-        GapKind::Stopped => !world.workload().may_need_a_leader(),
+        GapKind::Stopped | GapKind::Unhandled => !world.workload().may_need_a_leader(),
         kind => matches!(kind, GapKind::FailedRequest | GapKind::WrongRefusal | GapKind::FailedRun),
     };
     let has_failed = results.reasons.iter().any(is_fault) || results.gaps.iter().any(is_certain);
