@@ -6,7 +6,7 @@ use super::note::{Note, Topic};
 use crate::time::Instant;
 use crate::workbench::environment::nemesis::{DiskEffect, Window};
 use crate::workbench::history::Invocation;
-use crate::workbench::text::format::{Seconds, counted};
+use crate::workbench::text::format::{Seconds, counted, list_at_most};
 use crate::workbench::world::World;
 
 /// Maximum losses of files in a report. The latest are listed.
@@ -60,13 +60,8 @@ fn describe_errors(writes: &[Invocation]) -> String {
         let error = write.outcome.reason().map_or("no response", |error| error.trim_end_matches(": "));
         nodes_by_error.entry(error).or_default().push(format!("n{}", write.node));
     }
-    let errors = nodes_by_error
-        .iter()
-        .take(ERRORS_MAX)
-        .map(|(error, nodes)| format!("{error} ({})", nodes.join(", ")));
-    let omitted = nodes_by_error.len().saturating_sub(ERRORS_MAX);
-    let rest = (omitted > 0).then(|| format!("and {}", counted(omitted, "other error")));
-    errors.chain(rest).collect::<Vec<_>>().join("; ")
+    let errors = nodes_by_error.iter().map(|(error, nodes)| format!("{error} ({})", nodes.join(", ")));
+    list_at_most(errors, ERRORS_MAX)
 }
 
 /// Lists what files lost in the power losses up to this time. Later ones cannot explain the verdict.

@@ -171,7 +171,7 @@ fn a_cluster_without_a_leader_fails_with_its_error_but_followers_may_refuse() {
     run_in(&root, &search, 0);
 
     let output = run_in(&root, &format!("{search} --node-count 6 -- own-error"), 1);
-    assert!(output.contains("(n4); and 1 other error"), "{output}");
+    assert!(output.contains("(n4) and 1 more"), "{output}");
 }
 
 #[test]
