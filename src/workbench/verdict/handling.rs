@@ -25,7 +25,7 @@ pub(crate) struct Handling {
     failed: BTreeSet<(String, usize, Option<i64>)>,
     /// For each type and the name of a node, the number of these requests that have no excuse.
     evidence: BTreeMap<String, BTreeMap<String, usize>>,
-    /// Only version 0.2.0 writes this: for each type, a test whose hung requests no other test disproves.
+    /// Only version 0.2.0 fills this: for each type, a test whose hung requests no other test disproves.
     hung: BTreeMap<String, String>,
 }
 
@@ -69,20 +69,21 @@ impl Handling {
 
     /// Returns a gap for each type that has failed. It blocks a pass if there is enough evidence.
     pub(crate) fn gaps(&self) -> Vec<Gap> {
-        let gap = |kind: &String| {
-            let failed = self.failed.iter().filter(|(other, ..)| other == kind);
-            let (nodes, codes): (BTreeSet<_>, Vec<_>) = failed.map(|&(_, node, code)| (node, code)).unzip();
-            let names = nodes.iter().map(|node| format!("n{node}"));
-            let counts = names.clone().filter_map(|name| self.evidence.get(kind)?.get(&name));
-            let (names, ends) = (list_at_most(names, NODES_MAX), describe_ends(codes));
-            let text = format!("{kind} at {names}; the requests {ends}");
-            match counts.copied().fold(0, usize::saturating_add) {
-                FAILURES_MIN.. => Gap::new(GapKind::Unhandled, text),
-                _ => Gap::new(GapKind::Unobserved, format!("a handled {text}")),
-            }
-        };
         let kinds: BTreeSet<_> = self.failed.iter().map(|(kind, ..)| kind).collect();
         let hung = self.hung.values().map(|text| Gap::new(GapKind::Stopped, text));
-        kinds.into_iter().map(gap).chain(hung).collect()
+        kinds.into_iter().map(|kind| self.gap(kind)).chain(hung).collect()
+    }
+
+    fn gap(&self, kind: &str) -> Gap {
+        let failed = self.failed.iter().filter(|(other, ..)| other == kind);
+        let (nodes, codes): (BTreeSet<_>, Vec<_>) = failed.map(|&(_, node, code)| (node, code)).unzip();
+        let names = nodes.iter().map(|node| format!("n{node}"));
+        let counts = names.clone().filter_map(|name| self.evidence.get(kind)?.get(&name));
+        let text =
+            format!("{kind} at {}; the requests {}", list_at_most(names, NODES_MAX), describe_ends(codes));
+        match counts.copied().fold(0, usize::saturating_add) {
+            FAILURES_MIN.. => Gap::new(GapKind::Unhandled, text),
+            _ => Gap::new(GapKind::Unobserved, format!("a handled {text}")),
+        }
     }
 }

@@ -120,8 +120,7 @@ impl Observations {
     fn foreign_write(&mut self, history: &[Invocation]) {
         let Some(first) = transactions(history).next() else { return };
         let has_several_nodes = transactions(history).any(|other| other.node != first.node);
-        let mut foreign =
-            reads_from(history).filter(|&(writer, reader)| !std::ptr::eq(writer, reader)).peekable();
+        let mut foreign = reads_from(history).peekable();
         let is_foreign = foreign.peek().is_some();
         self.add(FOREIGN_WRITE, is_foreign);
         if is_foreign && has_several_nodes {
@@ -170,7 +169,7 @@ fn transactions(history: &[Invocation]) -> impl Iterator<Item = &Invocation> {
     history.iter().filter(|one| one.operation.f == "txn" && one.outcome.completion() != Completion::Fail)
 }
 
-/// Returns the writer and the reader of each value that a transaction has read. A pair can occur twice.
+/// Returns the writer and the reader of each value that another transaction has read. A pair can occur twice.
 pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invocation, &Invocation)> {
     // Writers are collected on the way, because a caller usually stops within a few transactions.
     // The second pass finds writers that began after their readers.
@@ -178,8 +177,7 @@ pub(super) fn reads_from(history: &[Invocation]) -> impl Iterator<Item = (&Invoc
     transactions(history).chain(transactions(history)).flat_map(move |transaction| {
         let value = transaction.answer().unwrap_or(&transaction.operation.value);
         writers.extend(micro_ops::writes(value).map(|version| (version, transaction)));
-        micro_ops::seen(value)
-            .filter_map(|version| Some((*writers.get(&version)?, transaction)))
-            .collect::<Vec<_>>()
+        let pairs = micro_ops::seen(value).filter_map(|version| Some((*writers.get(&version)?, transaction)));
+        pairs.filter(|&(writer, reader)| !std::ptr::eq(writer, reader)).collect::<Vec<_>>()
     })
 }

@@ -1,7 +1,7 @@
 //! A pass shows that each node has handled each type of request.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
@@ -47,11 +47,27 @@ for line in sys.stdin:
 const COUNTER: &str = "-w g-counter --node-count 2 --rate 20 --time-limit 3";
 const BIN: &str = "--sim --bin ./node.py --";
 const GAP: &str = "never handled: add at n1; the requests";
-const WARNING: &str = "never observed: a handled add at n";
+const WARNING: &str = "never observed: a handled add at n1;";
 
 fn prepare() -> Option<PathBuf> {
     let root = numbered_folder();
     python(&root.join("node.py"), NODE).map(|()| root)
+}
+
+/// Like [`prepare`], but a start of n1 that would ignore `add` sends error 0.
+fn prepare_with_errors() -> Option<PathBuf> {
+    let root = numbered_folder();
+    python(&root.join("node.py"), &NODE.replace("'none' if left", "'0' if left")).map(|()| root)
+}
+
+/// Runs a plan with one further field, and an `add` of each of these workers, to which n1 responds with error 0.
+fn assert_plan_is_blocked(root: &Path, workers: &[usize], field: &str, value: Value) {
+    let add = |worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1});
+    let operations: Vec<_> = workers.iter().map(add).collect();
+    let mut plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "operations": operations});
+    plan[field] = value;
+    fs::write(root.join("a.json"), plan.to_string()).unwrap();
+    assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
 }
 
 #[test]
@@ -151,7 +167,7 @@ fn a_follower_that_refuses_everything_with_error_13_is_only_a_warning() {
     let Some(()) = python(&root.join("node.py"), REGISTERS) else { return };
     let test = "test -w lin-kv --node-count 2 --concurrency 4n --rate 100 --time-limit 2 --seed 1";
     let output = stdout(root, &format!("{test} {BIN} correct"), "", 0);
-    assert!(output.contains("never observed: a handled write at n"), "{output}");
+    assert!(output.contains("never observed: a handled write at n1;"), "{output}");
 
     // In `kafka`, each node has to serve.
     let test = test.replace("lin-kv", "kafka");
@@ -250,10 +266,7 @@ fn the_timeouts_of_an_unhandled_type_add_up_over_tests_and_shards() {
 
 #[test]
 fn a_grade_counts_errors_over_its_tests_and_a_saved_plan_by_itself() {
-    let root = &numbered_folder();
-    let Some(()) = python(&root.join("node.py"), &NODE.replace("'none' if left", "'0' if left")) else {
-        return;
-    };
+    let Some(root) = &prepare_with_errors() else { return };
     write_suite(root, &format!("seeds = 2\ntest = '{COUNTER}'"));
     for (starts, status) in [("\n", 0), ("\n\n", 2)] {
         fs::write(root.join("starts.txt"), starts).unwrap();
@@ -261,10 +274,7 @@ fn a_grade_counts_errors_over_its_tests_and_a_saved_plan_by_itself() {
         assert_eq!(output.contains(GAP), status == 2, "{output}");
     }
 
-    let operations = [0, 1, 1, 1].map(|worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1}));
-    let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "requires_progress": true, "operations": operations});
-    fs::write(root.join("a.json"), plan.to_string()).unwrap();
-    assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
+    assert_plan_is_blocked(root, &[0, 1, 1, 1], "requires_progress", json!(true));
 }
 
 #[test]
@@ -272,11 +282,7 @@ fn failures_add_up_over_the_seeds_of_a_plan_but_not_over_tests_without_a_task() 
     let Some(root) = &prepare() else { return };
     stdout(root, &format!("test {COUNTER} --seed 1 --test-count 4 {BIN} none"), "", 0);
 
-    let operations = [0, 1].map(|worker| json!({"at": "0s", "worker": worker, "f": "add", "value": 1}));
-    let seeds = json!({"needed": 4, "tried": 8, "failed": 5});
-    let plan = json!({"workload": "g-counter", "nodes": 2, "time_limit": "1s", "operations": operations, "seeds": seeds});
-    fs::write(root.join("a.json"), plan.to_string()).unwrap();
-    assert!(stdout(root, &format!("test --plan a.json {BIN} 0"), "", 2).contains(GAP));
+    assert_plan_is_blocked(root, &[0, 1], "seeds", json!({"needed": 4, "tried": 8, "failed": 5}));
 }
 
 #[test]
@@ -302,10 +308,7 @@ fn a_merge_keeps_hung_requests_of_the_release_and_drops_the_failures_of_a_dispro
 
 #[test]
 fn a_search_does_not_pass_a_type_that_fails_only_in_the_first_start() {
-    let root = &numbered_folder();
-    let Some(()) = python(&root.join("node.py"), &NODE.replace("'none' if left", "'0' if left")) else {
-        return;
-    };
+    let Some(root) = &prepare_with_errors() else { return };
     fs::write(root.join("starts.txt"), "\n").unwrap();
     let output =
         stdout(root, &format!("explore {COUNTER} --nemesis reorder --seeds 2 {BIN} ok starts"), "", 2);
@@ -325,7 +328,7 @@ fn tests_in_which_different_nodes_ignore_a_type_disprove_nothing() {
     fs::write(root.join("starts.txt"), "\n\n").unwrap();
 
     let output = stdout(root, &format!("grade suite.toml {BIN} ok starts"), "--strict", 2);
-    assert!(output.contains(WARNING), "{output}");
+    assert!(output.contains("never observed: a handled add at n0 and n1;"), "{output}");
     assert!(output.ends_with("1 of 1 passed; not verified: 1 task\n"), "{output}");
 }
 

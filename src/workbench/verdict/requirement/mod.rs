@@ -70,7 +70,7 @@ impl Observed<'_> {
     fn judge(self, requirement: Requirement) -> Option<Violation> {
         match requirement {
             Requirement::StoresWrites => writes::not_stored(self),
-            Requirement::ReplicatesWrites => writes::not_shown(self, requirement),
+            Requirement::ReplicatesWrites => writes::not_replicated(self),
             Requirement::StoresCommits => commits::not_stored(self),
         }
     }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Observed, REQUESTS_MIN, Requirement, Violation, all_and_by_node, at_node};
+use super::{Observed, REQUESTS_MIN, Violation, all_and_by_node, at_node};
 use crate::time::Duration;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::{Invocation, micro_ops};
@@ -47,7 +47,11 @@ pub(super) fn not_stored(test: Observed<'_>) -> Option<Violation> {
     let sentence = "writes are not stored: no transaction with a write succeeded";
     test.all_failed(sentence, min, &attempts.collect::<Vec<_>>())
         .or_else(|| outdated(test, &writes))
-        .or_else(|| not_shown(test, Requirement::StoresWrites))
+        .or_else(|| not_shown(test, &writes, true))
+}
+
+pub(super) fn not_replicated(test: Observed<'_>) -> Option<Violation> {
+    not_shown(test, &writes(test.history), false)
 }
 
 fn outdated(test: Observed<'_>, writes: &Writes<'_>) -> Option<Violation> {
@@ -70,15 +74,11 @@ fn outdated(test: Observed<'_>, writes: &Writes<'_>) -> Option<Violation> {
     })
 }
 
-/// Finds a node whose writes no read of some node shows: of the same node for `stores-writes`, and else of another one.
-pub(super) fn not_shown(test: Observed<'_>, requirement: Requirement) -> Option<Violation> {
-    let (writes, is_local) = (writes(test.history), requirement == Requirement::StoresWrites);
-    let pairs = reads_from(test.history).filter(|&(writer, reader)| !std::ptr::eq(writer, reader));
-    let nodes = pairs.map(|(writer, reader)| (writer.node, reader.node));
-    let directions: HashSet<_> = nodes.filter(|(writer, reader)| (writer == reader) == is_local).collect();
-
+/// Finds a node whose writes no read shows: at that node if `is_local`, and else at another one.
+fn not_shown(test: Observed<'_>, writes: &Writes<'_>, is_local: bool) -> Option<Violation> {
+    let directions = || reads_from(test.history).map(|(writer, reader)| (writer.node, reader.node));
     // A node that has missed one write of a key can take a later write for an older one.
-    let reads = final_reads(test.history, &writes, |writes, read| {
+    let reads = final_reads(test.history, writes, |writes, read| {
         let mut writes = writes.iter().filter(|write| write.result() != Completion::Fail);
         let last = writes.clone().next_back()?;
         let is_due = last.result() == Completion::Ok && (last.transaction.node == read.node) == is_local;
@@ -88,7 +88,7 @@ pub(super) fn not_shown(test: Observed<'_>, requirement: Requirement) -> Option<
     let violation = |first: &FinalRead<'_>, finding: &str| {
         first.violation(format!("{label}: {finding}; {}", first.describe(test)), test)
     };
-    if !is_local && directions.is_empty() && count_keys(&reads) >= KEYS_MIN {
+    if !is_local && count_keys(&reads) >= KEYS_MIN && directions().all(|(writer, reader)| writer == reader) {
         return Some(violation(&reads[0], "no read returned a committed write of another node"));
     }
 
@@ -97,7 +97,7 @@ pub(super) fn not_shown(test: Observed<'_>, requirement: Requirement) -> Option<
         by_direction.entry((read.last.transaction.node, read.transaction.node)).or_default().push(read);
     }
     let ((source, reader), reads) = by_direction.iter().find(|(direction, reads)| {
-        !directions.contains(direction) && count_keys(*reads) >= KEYS_OF_DIRECTION_MIN
+        count_keys(*reads) >= KEYS_OF_DIRECTION_MIN && !directions().any(|shown| shown == **direction)
     })?;
     Some(violation(&reads[0], &format!("no read at n{reader} returned a committed write of n{source}")))
 }
