@@ -2,6 +2,7 @@
 //!
 //! `tests/data/formats/README.md` describes the files. `tests/library/upgrades.rs` starts their clusters.
 
+mod calls;
 mod data_folders;
 mod histories;
 mod plans;
@@ -9,10 +10,12 @@ mod projects;
 mod reports;
 mod summaries;
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use flate2::read::GzDecoder;
 use serde_json::Value;
 
 use crate::support::{folder, messenger, numbered_folder, repository, run, run_text};
@@ -55,6 +58,19 @@ fn unpack(archive: &Path) -> PathBuf {
     assert!(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(&folder).status().unwrap().success());
     // A test that fails shows which version it has read.
     println!("{} is in {}", archive.display(), folder.display());
+    folder
+}
+
+/// Returns a new data folder with the log of a sample.
+fn unpack_log(sample: &Path) -> PathBuf {
+    let folder = numbered_folder();
+    let mut packed = GzDecoder::new(File::open(sample.join("log.redb.gz")).unwrap());
+    io::copy(&mut packed, &mut File::create(folder.join("log.redb")).unwrap()).unwrap();
+    let owner = sample.join("log.redb.node");
+    if owner.exists() {
+        fs::copy(&owner, folder.join(name(&owner))).unwrap();
+    }
+    println!("{} is in {}", sample.display(), folder.display());
     folder
 }
 

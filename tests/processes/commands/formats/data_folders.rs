@@ -1,27 +1,17 @@
 //! The data folders of built-in nodes.
 
-use std::fs::{self, File};
-use std::io;
 use std::path::Path;
 
-use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
-use super::{name, read_json, samples};
-use crate::support::{Node, messenger, numbered_folder};
+use super::{name, read_json, samples, unpack_log};
+use crate::support::{Node, messenger};
 
 #[test]
 #[ignore = "slow"]
 fn data_folders_of_earlier_versions_open_twice() {
     for sample in samples("data") {
-        let folder = numbered_folder();
-        let mut packed = GzDecoder::new(File::open(sample.join("log.redb.gz")).unwrap());
-        io::copy(&mut packed, &mut File::create(folder.join("log.redb")).unwrap()).unwrap();
-        let owner = sample.join("log.redb.node");
-        if owner.exists() {
-            fs::copy(&owner, folder.join(name(&owner))).unwrap();
-        }
-
+        let folder = unpack_log(&sample);
         // The first start may convert the log.
         for _ in 0..2 {
             check_reads(&sample, &folder);
