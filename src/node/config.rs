@@ -26,7 +26,8 @@ pub struct Config {
     /// It also limits the closures of [`Handle::blocking`](super::Handle::blocking), and the pending calls of the node
     /// `lin-kv`. A node keeps about 150 bytes for each task of its peak. The allocator can keep more.
     pub max_waiting: usize,
-    /// Maximum [deliveries](super::Context::deliver_with) that wait for one peer. Further ones fail with code 11.
+    /// Maximum [deliveries](super::Context::deliver_with) to one peer that wait, or have failed and are kept.
+    /// Further ones fail with code 11.
     pub max_deliveries: usize,
     /// Maximum commands from other threads in the queue. If it is full, [`Remote::run`](super::Remote::run) fails.
     pub max_remote: usize,

@@ -15,7 +15,7 @@ use super::once::journal::Journal;
 use super::once::outbox::Outbox;
 use super::output::writer::MessageWriter;
 use super::overdue::Overdue;
-use super::timers::TimerEvent;
+use super::timers::{TimerEvent, TimerId};
 use crate::boundary::Boundary;
 use crate::label::{Label, WHOLE};
 use crate::rpc::link::Link;
@@ -49,7 +49,7 @@ pub(super) struct Core {
     /// The nodes of the cluster and the services, which this node can call.
     pub(super) peers: Vec<Peer>,
     /// Number of links that [await a message](Link::awaits_message).
-    pub(super) peers_with_timeouts: u32,
+    pub(super) awaiting_links: u32,
     /// Limits the lines about forgotten calls that have failed.
     pub(super) failed_calls: LineLimit,
     /// The timers of the handler and the timeouts of calls.
@@ -74,6 +74,8 @@ pub(super) struct Peer {
     pub(super) name: Label<WHOLE>,
     pub(super) is_service: bool,
     pub(super) link: Option<Box<Link>>,
+    /// The timer of the link, with its deadline.
+    pub(super) timer: Option<(Instant, TimerId)>,
 }
 
 impl Core {
@@ -90,10 +92,10 @@ impl Core {
             clock: None,
             view: Rc::new(View::new()),
             peers: Vec::new(),
-            peers_with_timeouts: 0,
+            awaiting_links: 0,
             failed_calls: LineLimit::default(),
             journal: Journal::default(),
-            outbox: Outbox::new(),
+            outbox: Outbox::default(),
             start: None,
             wheel: Wheel::new(),
             holds_timers: false,
@@ -152,7 +154,7 @@ impl Core {
     /// See [`Node::report`](super::Node::report).
     pub(super) fn report(&self, now: Instant) -> String {
         let peers = self.peers.iter().map(|peer| peer.name.as_str());
-        self.writer.metrics.report(self.id(), now, &self.writer.counters, peers)
+        self.writer.metrics.report(self.id(), now, &self.writer.counters, &self.outbox.metrics(now), peers)
     }
 
     pub(super) fn read_clock(&self) -> Instant {
@@ -201,7 +203,7 @@ impl Core {
         // With `dedup`, retries have names.
         let link = (breaker.is_some() || dedup.is_some()).then(|| Box::new(Link::new(breaker)));
         let is_service = SERVICES.contains(&name);
-        self.peers.push(Peer { id: name.into(), name: Label::new(name), is_service, link });
+        self.peers.push(Peer { id: name.into(), name: Label::new(name), is_service, link, timer: None });
     }
 }
 

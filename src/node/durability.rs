@@ -4,7 +4,8 @@
 //! earlier turns are committed. Later output is held as well, because it can depend on records that are not durable.
 //! The timers wait with the lines, so that no call times out before it is sent.
 //!
-//! A node that has [halted](Halt) never starts another commit, so its output is never released.
+//! A node that has [halted](Halt) drops its records and its output. It commits only the errors of the named calls
+//! at which it has panicked.
 
 use std::mem;
 
@@ -38,6 +39,8 @@ pub(super) struct TurnLog {
     /// The error of the last record that was refused, unless a snapshot has replaced it.
     pub(super) refusal: Option<Box<str>>,
     halt: Option<Box<Halt>>,
+    /// The only records that are committed after a halt.
+    pub(super) last_records: Records,
 }
 
 /// A timer that has not started, and its delay.
@@ -91,10 +94,6 @@ impl TurnLog {
     /// Like [`records`](Self::records), for the node's own records. They are no use of the log by the handler.
     pub(super) const fn records_of_calls(&mut self) -> &mut Records {
         &mut self.next
-    }
-
-    pub(super) const fn is_used(&self) -> bool {
-        self.is_used
     }
 
     /// Records that the node uses its log. After a panic, the node halts. Returns whether this is the first use.
@@ -171,15 +170,16 @@ impl TurnLog {
         }
     }
 
-    /// Starts the next commit and returns its records, unless a commit is in progress or the node has halted.
+    /// Starts the next commit and returns its records, unless a commit is in progress.
     #[inline]
     pub(super) fn poll(&mut self) -> Option<&Records> {
-        if self.committing.is_some() || self.next.is_empty() || self.halt.is_some() {
+        let records = if self.halt.is_some() { &mut self.last_records } else { &mut self.next };
+        if self.committing.is_some() || records.is_empty() {
             return None;
         }
 
         mem::swap(&mut self.held, &mut self.held_for_next);
-        self.committing = Some(mem::take(&mut self.next));
+        self.committing = Some(mem::take(records));
         self.committing.as_ref()
     }
 

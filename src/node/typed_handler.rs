@@ -86,7 +86,7 @@ pub trait TypedHandler: Sized + 'static {
     /// Called for a delivery that has ended with an error: see [`Handler::on_failed_delivery`].
     fn on_failed_delivery(&mut self, failed: FailedDelivery<'_>, cx: &mut Context<'_, Self>) {
         let _ = cx;
-        failed.log();
+        failed.keep_unhandled();
     }
 
     /// Whether the node may start with a copy of a data folder: see [`Handler::accepts_copied_data`].

@@ -52,9 +52,6 @@ impl Records {
                 folder.identify(cluster.id(), node.handler().accepts_copied_data())?;
             }
         }
-        if let Some(halt) = node.halted() {
-            return Err(StoreError::Halted(halt.clone()).into());
-        }
 
         while let Some(records) = node.poll_persist() {
             match &mut self.folder {
@@ -67,6 +64,6 @@ impl Records {
             }
             node.handle_durable(out);
         }
-        Ok(())
+        node.halted().map_or(Ok(()), |halt| Err(StoreError::Halted(halt.clone()).into()))
     }
 }

@@ -1,11 +1,12 @@
 //! A circuit breaker: it stops calls to an unresponsive peer.
 //!
-//! It has two parts. The first counts the calls that fail, and then refuses new calls for a while. It stops no attempt of
-//! an admitted call, so a slow peer that responds within the policy has no failure.
+//! It counts the calls that fail, and then refuses new calls for a while. It stops no attempt of an admitted call, so a slow
+//! peer that responds within the policy has no failure. A late response closes a breaker that timeouts have opened.
 //!
-//! The second part stops retries. If a peer sends nothing for a cool-down, while [`BreakerConfig::failures`] attempts time
-//! out, it gets one retry in each cool-down. The others wait, up to their deadline. After 5 s, it also gets only one new
-//! call in each cool-down. Any message from the peer ends this, also a late response.
+//! With a breaker, retries also wait for a peer that is down, as those of [`Policy::until_acknowledged`] do. After 5 s
+//! without a response, that peer gets only one new call a second.
+//!
+//! [`Policy::until_acknowledged`]: crate::Policy::until_acknowledged
 
 use fastrand::Rng;
 
@@ -62,11 +63,11 @@ impl Breaker {
         Self { config, state: State::Closed { failures: 0 }, last_failure: Failure::Refusal }
     }
 
-    pub(crate) const fn config(&self) -> BreakerConfig {
-        self.config
+    pub(crate) const fn cool_down(&self) -> Duration {
+        self.config.cool_down
     }
 
-    /// Closes the breaker if a timeout was its last failure, because the peer has sent a message.
+    /// Closes the breaker if a timeout was its last failure, because the peer has responded.
     pub(crate) fn forget_timeouts(&mut self) {
         if self.last_failure == Failure::Timeout {
             self.state = State::Closed { failures: 0 };

@@ -1,25 +1,34 @@
-//! What a node has observed of a peer: its round trip, and whether it is unresponsive.
+//! What a node has observed of a peer: its round trip, and whether it is down.
 //!
-//! A peer is unresponsive if attempts time out for a second, and no message of any kind arrives from it. So a slow peer
-//! stops being unresponsive with its first late response.
+//! A peer is down if calls wait for it in vain for a second. Only a response shows that it serves calls again, also a late
+//! one. Until then, it gets one [`Probe`] of each kind in a second, and further attempts are held in a queue. Each response
+//! then releases some of them.
+
+use std::collections::VecDeque;
 
 use fastrand::Rng;
 
 use super::breaker::{Breaker, BreakerConfig};
+use super::pending::CallKey;
 use super::retry::{Backoff, Policy};
+use super::window::Window;
+use crate::burst::shrink;
 use crate::time::{Duration, Instant};
 
-/// The time from the first timeout until a peer is unresponsive, and between two probes. A breaker has its own.
+/// The time from the first timeout until a peer is down, and between two probes.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A breaker refuses new calls to a peer that has sent nothing for this time. It is the timeout of clients.
+/// A breaker refuses new calls to a peer that has not responded for this time. It is the timeout of clients.
 const REFUSES_AFTER: Duration = Duration::from_secs(5);
 
-/// Timeouts say nothing about a peer if no call has waited for it for this time.
+/// Timeouts say nothing about a peer if no call has waited for it for this time. A message of the peer lasts as long.
 const EVIDENCE_LASTS: Duration = Duration::from_secs(3);
 
 /// The longest timeout that follows from a round trip.
 const TIMEOUT_MAX: Duration = Duration::from_secs(10);
+
+/// Number of held attempts that leave without a response for each.
+const BATCH: usize = 32;
 
 /// The state of the calls to one peer. A node has none for a peer whose calls are plain, and have never timed out.
 #[derive(Debug)]
@@ -27,9 +36,22 @@ pub(crate) struct Link {
     pub(crate) breaker: Option<Breaker>,
     /// The node's next `msg_id` at the last failure that the breaker has counted.
     pub(crate) id_after_failure: u64,
-    /// `None` if a message has arrived since the last timeout.
+    /// `None` if a response has arrived since the last timeout.
     outage: Option<Outage>,
     round_trip: Option<RoundTrip>,
+    pub(crate) window: Window,
+    /// The calls whose first attempts wait, and those whose retries wait. Some of them have ended.
+    held: [VecDeque<CallKey>; 2],
+    /// Number of held attempts that the last responses allow.
+    credit: usize,
+}
+
+/// The kinds of attempts. Each has its own probes, because a peer's waiting handlers can need one of another kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Probe {
+    First,
+    Retry,
+    Delivery,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -37,16 +59,9 @@ struct Outage {
     since: Instant,
     /// When a call has last waited in vain.
     confirmed: Instant,
-    timeouts: u32,
-    /// For a retry, and for a first attempt. A new request can be the one that the peer's waiting handlers need.
-    next_probes: [Instant; 2],
-}
-
-impl Outage {
-    /// The time for which calls have waited in vain.
-    fn length(&self) -> Duration {
-        self.confirmed - self.since
-    }
+    /// Until this time, a message of the peer shows that it lives.
+    lives_until: Instant,
+    next_probes: [Instant; 3],
 }
 
 /// The estimates of RFC 6298, in microseconds.
@@ -65,81 +80,142 @@ impl RoundTrip {
 
 impl Link {
     pub(crate) fn new(breaker: Option<BreakerConfig>) -> Self {
-        Self { breaker: breaker.map(Breaker::new), id_after_failure: 0, outage: None, round_trip: None }
-    }
-
-    /// Whether [`record_message`](Self::record_message) would change anything.
-    pub(crate) const fn awaits_message(&self) -> bool {
-        self.outage.is_some()
-    }
-
-    /// Records a message from the peer.
-    pub(crate) fn record_message(&mut self, is_refusal: bool) {
-        self.outage = None;
-        if let Some(breaker) = self.breaker.as_mut().filter(|_| !is_refusal) {
-            breaker.forget_timeouts();
+        Self {
+            breaker: breaker.map(Breaker::new),
+            id_after_failure: 0,
+            outage: None,
+            round_trip: None,
+            window: Window::NEW,
+            held: Default::default(),
+            credit: 0,
         }
     }
 
-    /// Records that a call has waited without a response since its `start`. `timeouts` is 1 if an attempt has timed out.
-    pub(crate) fn record_waiting(&mut self, now: Instant, start: Instant, timeouts: u32) {
-        let outage = self.current_outage(start);
-        let outage =
-            outage.unwrap_or(Outage { since: now, confirmed: now, timeouts: 0, next_probes: [now; 2] });
-        self.outage =
-            Some(Outage { confirmed: now, timeouts: outage.timeouts.saturating_add(timeouts), ..outage });
+    /// Whether a message of the peer would change anything.
+    pub(crate) fn awaits_message(&self) -> bool {
+        self.outage.is_some() || self.has_held()
+    }
+
+    fn has_held(&self) -> bool {
+        self.held.iter().any(|held| !held.is_empty())
+    }
+
+    /// Records a response to any call. Returns whether attempts can leave that could not before.
+    pub(crate) fn record_response(&mut self, is_refusal: bool, now: Instant) -> bool {
+        let was_down = self.is_down(now);
+        if let Some(breaker) = self.breaker.as_mut().filter(|_| self.outage.is_some() && !is_refusal) {
+            breaker.forget_timeouts();
+        }
+        self.outage = None;
+
+        // The released attempts double with each round trip, unless they queue up.
+        let is_slow = self.round_trip.is_some_and(|trip| trip.smoothed > PATIENCE.as_micros());
+        self.credit = if was_down { BATCH } else { self.credit + if is_slow { 1 } else { 2 } };
+        was_down || self.has_held()
+    }
+
+    /// Records a message of the peer that is no response. Returns whether held attempts can leave.
+    pub(crate) fn record_life(&mut self, now: Instant) -> bool {
+        let Some(outage) = &mut self.outage else { return false };
+        outage.lives_until = now + EVIDENCE_LASTS;
+        !self.held[Probe::First as usize].is_empty()
+    }
+
+    /// Records that a call has waited without a response since its `start`.
+    pub(crate) fn record_waiting(&mut self, now: Instant, start: Instant) {
+        let new = Outage { since: now, confirmed: now, lives_until: Instant::START, next_probes: [now; 3] };
+        self.outage = Some(Outage { confirmed: now, ..self.current_outage(start).unwrap_or(new) });
+    }
+
+    /// Records a timeout of the deliveries that were sent from `start` on.
+    pub(crate) fn record_lost_deliveries(&mut self, now: Instant, start: Instant) {
+        self.window.record_timeout(self.outage.is_some());
+        self.record_waiting(now, start);
     }
 
     fn current_outage(&self, now: Instant) -> Option<Outage> {
         self.outage.filter(|outage| now - outage.confirmed <= EVIDENCE_LASTS)
     }
 
-    pub(crate) fn is_unresponsive(&self, now: Instant) -> bool {
-        self.current_outage(now).is_some_and(|outage| outage.length() >= PATIENCE)
+    /// Whether calls have waited in vain for this time.
+    fn is_silent_for(&self, length: Duration, now: Instant) -> bool {
+        self.current_outage(now).is_some_and(|outage| outage.confirmed - outage.since >= length)
     }
 
-    /// Whether an attempt has to wait, because the peer is unresponsive. If it need not, it can be the probe.
-    pub(crate) fn holds_attempt(&mut self, now: Instant, policy: &Policy, is_first: bool) -> bool {
-        if policy.follows_peer {
-            return self.stops(now, PATIENCE, 0, PATIENCE, is_first);
-        }
-        let Some(config) = self.breaker.as_ref().map(Breaker::config) else { return false };
-        self.stops(now, config.cool_down, config.failures, config.cool_down, is_first)
+    pub(crate) fn is_down(&self, now: Instant) -> bool {
+        self.is_silent_for(PATIENCE, now)
+    }
+
+    /// Whether an attempt of a kind may leave. If the peer is down, it then is the probe.
+    pub(crate) fn passes(&mut self, kind: Probe, now: Instant) -> bool {
+        let lives = self.outage.is_some_and(|outage| now < outage.lives_until);
+        !self.is_down(now) || (kind == Probe::First && lives) || self.take_probe(kind, now)
+    }
+
+    fn take_probe(&mut self, kind: Probe, now: Instant) -> bool {
+        let next = self.outage.as_mut().map(|outage| &mut outage.next_probes[kind as usize]);
+        next.filter(|next| **next <= now).map(|next| *next = now + PATIENCE).is_some()
+    }
+
+    pub(crate) fn next_probe(&self, kind: Probe) -> Option<Instant> {
+        self.outage.map(|outage| outage.next_probes[kind as usize])
     }
 
     /// Whether the breaker allows a new call. If it does, the call can be the probe.
     pub(crate) fn allows_call(&mut self, now: Instant) -> bool {
-        let Some(config) = self.breaker.as_ref().map(Breaker::config) else { return true };
+        let Some(breaker) = &self.breaker else { return true };
         // Only the ends of calls can close a breaker that they have opened, so its own probes come first.
-        let is_closed = self.breaker.as_ref().is_some_and(Breaker::is_closed);
-        if is_closed
-            && self.stops(now, REFUSES_AFTER.max(config.cool_down), config.failures, config.cool_down, true)
-        {
-            return false;
-        }
-        self.breaker.as_mut().is_none_or(|breaker| breaker.allows(now))
+        let is_silent =
+            breaker.is_closed() && self.is_silent_for(REFUSES_AFTER.max(breaker.cool_down()), now);
+        (!is_silent || self.take_probe(Probe::First, now))
+            && self.breaker.as_mut().is_none_or(|breaker| breaker.allows(now))
     }
 
-    /// Whether an outage of this length and number of timeouts stops an attempt. One of each kind passes in an interval.
-    fn stops(
+    /// Holds the next attempt of a call. `is_pending` tells which of the other held calls have not ended.
+    pub(crate) fn hold(&mut self, kind: Probe, call: CallKey, is_pending: impl FnMut(&CallKey) -> bool) {
+        let held = &mut self.held[kind as usize];
+        if held.len() == held.capacity() {
+            held.retain(is_pending);
+            held.reserve(held.len());
+        }
+        held.push_back(call);
+    }
+
+    /// Takes the held calls whose attempts may leave, the first attempts first.
+    pub(crate) fn release(
         &mut self,
         now: Instant,
-        length: Duration,
-        timeouts: u32,
-        interval: Duration,
-        is_first: bool,
-    ) -> bool {
-        let Some(mut outage) = self.current_outage(now) else { return false };
-        if outage.length() < length || outage.timeouts < timeouts {
-            return false;
+        mut is_pending: impl FnMut(&CallKey) -> bool,
+    ) -> Vec<CallKey> {
+        let credit = match std::mem::take(&mut self.credit) {
+            0 => BATCH,
+            earned => earned,
+        };
+        let mut released = Vec::new();
+        for kind in [Probe::First, Probe::Retry] {
+            while let Some(&call) = self.held[kind as usize].front() {
+                if is_pending(&call) {
+                    if released.len() == credit || !self.passes(kind, now) {
+                        break;
+                    }
+                    released.push(call);
+                }
+                self.held[kind as usize].pop_front();
+            }
+            shrink(&mut self.held[kind as usize]);
         }
-        let next_probe = &mut outage.next_probes[usize::from(is_first)];
-        if now < *next_probe {
-            return true;
+        if let Some(outage) = self.outage.as_mut().filter(|_| !released.is_empty()) {
+            outage.confirmed = now;
         }
-        *next_probe = now + interval;
-        self.outage = Some(outage);
-        false
+        released
+    }
+
+    /// When held attempts leave next, if no message arrives.
+    pub(crate) fn next_release(&self, now: Instant) -> Option<Instant> {
+        let kinds =
+            [Probe::First, Probe::Retry].into_iter().filter(|&kind| !self.held[kind as usize].is_empty());
+        let probe = |kind| self.next_probe(kind).filter(|&next| next > now && self.is_down(now));
+        kinds.map(|kind| probe(kind).unwrap_or(now + self.delivery_timeout(1))).min()
     }
 
     pub(crate) fn record_round_trip(&mut self, took: Duration) {
@@ -157,19 +233,17 @@ impl Link {
 
     /// Returns timeout `k` of a call, counted from 0.
     pub(crate) fn timeout(&self, policy: &Policy, k: u32, rng: &mut Rng) -> Duration {
-        let wait = policy.wait;
-        if !policy.follows_peer {
-            return wait.timeout(k, rng);
-        }
-        let base = self.round_trip.map_or(wait.cap, |trip| trip.timeout().max(wait.base));
-        Backoff { base, cap: wait.cap.max(base), ..wait }.timeout(k, rng)
+        if policy.follows_peer { self.follow(policy.wait) } else { policy.wait }.timeout(k, rng)
     }
-}
 
-/// Returns the time after which a held attempt is tried again. It is random, so that a peer that returns gets no burst.
-///
-/// The deadline of the call keeps running, so the time is at most the share of one attempt.
-pub(crate) fn holding_time(policy: &Policy, rng: &mut Rng) -> Duration {
-    let share = Duration::from_micros(policy.deadline.as_micros() / u64::from(policy.attempts.max(1)));
-    Duration::from_micros(rng.u64(250_000..750_000)).min(share.max(policy.wait.base))
+    /// Returns the timeout of a delivery with this number of attempts. It needs no jitter, because a window paces them.
+    pub(crate) fn delivery_timeout(&self, attempts: u32) -> Duration {
+        let Backoff { base, cap, .. } = self.follow(Policy::until_acknowledged().wait);
+        (base * (1 << attempts.saturating_sub(1).min(8))).min(cap)
+    }
+
+    fn follow(&self, wait: Backoff) -> Backoff {
+        let base = self.round_trip.map_or(wait.cap, |trip| trip.timeout().max(wait.base));
+        Backoff { base, cap: wait.cap.max(base), ..wait }
+    }
 }

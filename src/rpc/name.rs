@@ -3,6 +3,9 @@
 //! Each attempt has the name in its field `$once`: `c5.17.2.3` is attempt 2, from 0, of call 17 of the sender's start 5.
 //! The last number says that all calls below 17 - 3 have ended. Further numbers are exceptions to that. A delivery has a `d`
 //! in place of the `c`.
+//!
+//! A leading zero is a mark: `d5.17.02.03` is [patient](AttemptName::is_patient), and [follows](AttemptName::follows)
+//! delivery 16. A receiver of version 0.3.0 ignores these zeros, whereas a further field would reach its handler.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,10 +13,13 @@ use std::ops::Range;
 use crate::burst::shrink;
 use crate::json::lanes::{WIDTH, non_digits};
 use crate::json::number::natural;
-use crate::json::write::WriteJson as _;
+use crate::json::write::{WriteJson as _, write_next_key};
+use crate::rpc::retry::Policy;
+use crate::wire::envelope::{Body, CALL_NAME};
+use crate::wire::error::ErrorCode;
 
 /// The calls or the deliveries of one start of a node to one peer. They are numbered from 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Series {
     pub(crate) start: u64,
     pub(crate) is_delivery: bool,
@@ -36,22 +42,40 @@ pub(crate) struct AttemptName {
     pub(crate) floor: u64,
     /// In ascending order.
     pub(crate) exceptions: Vec<u64>,
+    /// Whether the sender goes on after the response "running", and for a delivery after error 10 or 12. A first attempt omits this.
+    pub(crate) is_patient: bool,
+    /// Whether the delivery has to wait until the one before it has started.
+    pub(crate) follows: bool,
 }
 
 impl AttemptName {
+    /// A name without exceptions and marks.
+    pub(crate) const fn new(call: CallName, attempt: u64, floor: u64) -> Self {
+        Self { call, attempt, floor, exceptions: Vec::new(), is_patient: false, follows: false }
+    }
+
+    /// Appends the field with the name to an unfinished message.
+    #[inline(always)]
+    pub(crate) fn write_field(&self, line: &mut Vec<u8>) {
+        write_next_key(CALL_NAME, line);
+        line.push(b'"');
+        self.write(line);
+        line.push(b'"');
+    }
+
     /// Appends the name, without quotes.
     #[inline(always)]
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         out.push(if self.call.series.is_delivery { b'd' } else { b'c' });
         self.call.series.start.write_json(out);
-        let mut write = |number: u64| {
-            out.push(b'.');
+        let mut write = |number: u64, has_mark: bool| {
+            out.extend_from_slice(if has_mark { b".0" } else { b"." });
             number.write_json(out);
         };
-        write(self.call.number);
-        write(self.attempt);
-        write(self.call.number - self.floor);
-        self.exceptions.iter().copied().for_each(write);
+        write(self.call.number, false);
+        write(self.attempt, self.is_patient);
+        write(self.call.number - self.floor, self.follows);
+        self.exceptions.iter().for_each(|&number| write(number, false));
     }
 
     /// Returns `None` if a range of a text is no name. The byte after it must be no digit.
@@ -60,7 +84,9 @@ impl AttemptName {
         let kind = *text.get(at).filter(|kind| matches!(kind, b'c' | b'd'))?;
         let start = next_number(text, &mut at, kind)?;
         let number = next_number(text, &mut at, b'.')?;
+        let is_patient = has_mark(text, at);
         let attempt = next_number(text, &mut at, b'.')?;
+        let follows = has_mark(text, at) && number > 0;
         let floor = number.checked_sub(next_number(text, &mut at, b'.')?)?;
         let mut exceptions = Vec::new();
         while at < end {
@@ -68,8 +94,55 @@ impl AttemptName {
             exceptions.push(next.filter(|&next| next < floor && exceptions.last() < Some(&next))?);
         }
         let call = CallName { series: Series { start, is_delivery: kind == b'd' }, number };
-        Some(Self { call, attempt, floor, exceptions })
+        Some(Self { call, attempt, floor, exceptions, is_patient, follows })
     }
+}
+
+/// What a response promises about the other attempts of its call. The response has this in the field `$once`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Each further attempt gets this error, unless it is 11. An earlier process of the node can have handled one.
+    Stored,
+    /// The error also stands for all earlier attempts.
+    All,
+    /// The response is no result: the handler still runs.
+    Running,
+}
+
+impl Scope {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Stored => "stored",
+            Self::All => "all",
+            Self::Running => "running",
+        }
+    }
+
+    #[inline]
+    pub(crate) fn of(response: &Body<'_>) -> Option<Self> {
+        let (range, _) = response.has_call_name().then(|| response.call_name())??;
+        let name = &response.lines()[range];
+        [Self::Stored, Self::All, Self::Running].into_iter().find(|scope| scope.name().as_bytes() == name)
+    }
+
+    /// Appends the field with the scope to an unfinished response.
+    pub(crate) fn write(scope: Option<Self>, line: &mut Vec<u8>) {
+        if let Some(scope) = scope {
+            write_next_key(CALL_NAME, line);
+            scope.name().write_json(line);
+        }
+    }
+
+    /// Whether a policy retries after this error, and a further attempt can have another result.
+    pub(crate) fn allows_retry(scope: Option<Self>, code: ErrorCode, policy: &Policy) -> bool {
+        policy.may_retry(code) && (scope.is_none() || code == ErrorCode::TEMPORARILY_UNAVAILABLE)
+    }
+}
+
+/// Whether the number after the separator at `at` has a leading zero.
+#[inline(always)]
+fn has_mark(text: &[u8], at: usize) -> bool {
+    matches!(text.get(at + 1..at + 3), Some([b'0', b'0'..=b'9']))
 }
 
 /// The numbers of a name are below this, so that the digits of each fit into one block.
@@ -144,16 +217,12 @@ impl OpenCalls {
         let (lowest, open) = (self.numbers[0].0, self.count as u64);
         let lists = call.number - lowest > ENDED_KEPT + 4 * open
             && call.number.is_multiple_of(open.next_power_of_two().max(ENDED_KEPT));
+        let mut name = AttemptName { is_patient: attempt > 0, ..AttemptName::new(call, attempt, lowest) };
         if lists {
             let lower = self.numbers.iter().filter(|&&(number, is_open)| is_open && number < call.number);
-            return AttemptName {
-                call,
-                attempt,
-                floor: call.number,
-                exceptions: lower.map(|entry| entry.0).collect(),
-            };
+            (name.floor, name.exceptions) = (call.number, lower.map(|entry| entry.0).collect());
         }
-        AttemptName { call, attempt, floor: lowest, exceptions: Vec::new() }
+        name
     }
 }
 
@@ -169,7 +238,9 @@ mod tests {
 
     #[test]
     fn a_name_is_read_back() {
-        for name in ["c5.17.2.15", "d9999999999999999.0.0.0", "c0.512.0.0.3.400"] {
+        for name in
+            ["c5.17.2.15", "d9999999999999999.0.0.0", "c0.512.0.0.3.400", "d5.17.02.03", "d5.17.0.00.16"]
+        {
             assert_eq!(text(&AttemptName::parse(name.as_bytes(), 0..name.len()).unwrap()), name);
         }
     }

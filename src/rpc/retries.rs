@@ -29,15 +29,13 @@ pub(crate) struct Retries {
     pub(crate) delay: Duration,
     /// The peer's error for the current attempt, if it allows a retry.
     pub(crate) refusal: Option<RpcError>,
-    /// Whether the next attempt waits for an unresponsive peer, so that the timer belongs to no attempt.
+    /// Whether the next attempt waits for an unresponsive peer, so that the timer is the deadline of the call.
     pub(crate) is_held: bool,
     /// The newest attempts after the first one, the oldest first.
     newest: VecDeque<Attempt>,
     /// Number of all attempts after the first one.
     count: u32,
     first: First,
-    /// Whether an earlier start of the node can have sent attempts.
-    is_resumed: bool,
     /// Whether an attempt got an indefinite error, or has left `newest` without a definite one.
     is_indefinite: bool,
 }
@@ -61,18 +59,8 @@ enum First {
 
 impl Retries {
     /// Records that the first attempt of a new call waits for the peer.
-    pub(crate) const fn hold_first(&mut self) {
-        (self.first, self.is_held) = (First::Skipped, true);
-    }
-
-    /// Records that an earlier start of the node can have sent attempts of a new call.
-    pub(crate) const fn resume(&mut self) {
-        (self.is_resumed, self.is_indefinite) = (true, true);
-    }
-
-    /// The number in the name of the next attempt. Only the very first one has 0.
-    pub(crate) fn next_number(&self) -> u64 {
-        u64::from(self.attempts()) + u64::from(self.is_resumed)
+    pub(crate) const fn skip_first(&mut self) {
+        self.first = First::Skipped;
     }
 
     /// Adds an attempt. Returns the `msg_id` of the attempt that the call forgets for it.

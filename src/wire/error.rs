@@ -66,6 +66,11 @@ impl ErrorCode {
     pub const fn is_definite(self) -> bool {
         self.name().is_some() && !matches!(self, Self::TIMEOUT | Self::CRASH)
     }
+
+    /// Whether the receiver cannot read the request, as in a rolling upgrade.
+    pub(crate) const fn is_unreadable(self) -> bool {
+        matches!(self, Self::NOT_SUPPORTED | Self::MALFORMED_REQUEST)
+    }
 }
 
 impl fmt::Debug for ErrorCode {
@@ -132,9 +137,13 @@ impl RpcError {
         Self { inherited_code: u8::try_from(self.code.0).ok(), ..self }
     }
 
+    pub(crate) fn is_inherited(&self) -> bool {
+        self.inherited_code.map(i64::from) == Some(self.code.0)
+    }
+
     /// Whether the code is definite and [inherited](Self::inherited).
     pub(crate) fn has_inherited_promise(&self) -> bool {
-        self.inherited_code.map(i64::from) == Some(self.code.0) && self.code.is_definite()
+        self.is_inherited() && self.code.is_definite()
     }
 
     /// An error with this code, and the texts of another error and of its [causes](Error::source).

@@ -1,11 +1,12 @@
 //! Calls and deliveries that take effect once, step by step.
 
 use messenger::boundary::dedup::DedupConfig;
+use messenger::node::Node;
 use messenger::store::{BadRecord, parse_record};
 use messenger::workbench::TestCluster;
 use messenger::workbench::test_cluster::Said;
 use messenger::{
-    Answer, Config, Context, Duration, FailedDelivery, Handler, Policy, Request, Result, RpcError,
+    Answer, Config, Context, Duration, FailedDelivery, Handler, Instant, Policy, Request, Result, RpcError,
 };
 use serde_json::{Value, json};
 
@@ -138,6 +139,29 @@ impl Pair {
     }
 }
 
+/// The node n2, without a data folder.
+struct Volatile(Node<Account>);
+
+impl Volatile {
+    fn new() -> Self {
+        let mut node = Node::new(Account::default(), Config::default());
+        let init = json!({"type": "init", "msg_id": 1, "node_id": "n2", "node_ids": ["n1", "n2"]});
+        node.handle_bytes(
+            Instant::START,
+            format!("{}\n", json!({"src": "c1", "dest": "n2", "body": init})).as_bytes(),
+        );
+        Self(node)
+    }
+
+    /// Returns the body of the response.
+    fn pass(&mut self, attempt: &Said) -> Value {
+        let line = format!("{}\n", json!({"src": "n1", "dest": "n2", "body": attempt.body}));
+        let mut response: Value =
+            serde_json::from_slice(self.0.handle_bytes(Instant::START, line.as_bytes())).unwrap();
+        response["body"].take()
+    }
+}
+
 #[test]
 fn a_retry_gets_the_first_response_and_the_handler_sees_no_name() {
     let dedup = Config { dedup: Some(DedupConfig::default()), ..Config::default() };
@@ -201,15 +225,18 @@ fn the_field_of_a_client_or_with_another_text_is_data() {
 }
 
 #[test]
-fn a_refusal_is_definite_after_a_timeout_only_with_a_log_or_the_first_attempt() {
-    for (is_durable, has_first, code) in [(true, false, 22), (false, true, 22), (false, false, 0)] {
-        let mut pair = if is_durable { Pair::durable() } else { Pair::new(&Config::default()) };
+fn a_refusal_is_definite_after_a_timeout_only_with_a_folder_or_the_first_attempt() {
+    for (has_folder, has_first, code) in [(true, false, 22), (false, true, 22), (false, false, 0)] {
+        let (mut pair, mut volatile) = (Pair::new(&Config::default()), Volatile::new());
         let first = pair.send("once", "refuse");
         if has_first {
-            pair.pass(&first);
+            volatile.pass(&first);
         }
         let second = pair.next();
-        assert_eq!(pair.code(second), code);
+        let refusal = if has_folder { pair.pass(&second).body } else { volatile.pass(&second) };
+        pair.0.tell("n2", "n1", refusal);
+        assert_eq!(pair.next().body["code"], code);
+        assert_eq!(volatile.0.counters().syncs, 0);
     }
 }
 
@@ -233,13 +260,13 @@ fn a_refusal_before_the_first_record_survives_a_kill() {
 }
 
 #[test]
-fn a_node_without_a_log_forgets_a_call_with_its_state() {
+fn a_node_without_records_keeps_its_entries() {
     let mut pair = Pair::new(&Config::default());
     let first = pair.send("once", "add");
     pair.pass(&first);
     pair.restart("n2");
     let second = pair.next();
-    assert_eq!((pair.code(second), pair.node("n2").handled.len()), (Value::Null, 1));
+    assert_eq!((pair.code(second), pair.node("n2").handled.len()), (Value::Null, 0));
 }
 
 #[test]
@@ -259,7 +286,7 @@ fn an_attempt_waits_for_the_handler_of_an_earlier_one() {
     let mut pair = Pair::new(&Config::default());
     let first = pair.send("once", "wait");
     assert_eq!((pair.code(first), pair.node("n2").handled.len()), (Value::Null, 1));
-    assert_eq!(pair.0.node::<Account>("n2").counters().duplicates_dropped, 1);
+    assert_eq!(pair.0.node::<Account>("n2").counters().duplicates_answered, 1);
 }
 
 #[test]
@@ -385,13 +412,14 @@ fn a_resumed_delivery_runs_after_error_11() {
 }
 
 #[test]
-fn the_refusal_of_a_resumed_delivery_is_definite_only_with_a_log() {
-    for (mut pair, code) in [(Pair::durable(), 22), (Pair::new(&Config::default()), 0)] {
+fn the_refusal_of_a_resumed_delivery_is_definite_only_with_a_folder() {
+    for (has_folder, code) in [(true, 22), (false, 0)] {
+        let mut pair = Pair::new(&Config::default());
         pair.send("deliver", "refuse");
         pair.restart("n1");
         let resumed = pair.next();
-        let refusal = pair.pass(&resumed);
-        pair.0.hand_on(&refusal);
+        let refusal = if has_folder { pair.pass(&resumed).body } else { Volatile::new().pass(&resumed) };
+        pair.0.tell("n2", "n1", refusal);
         assert_eq!(pair.node("n1").failed[0].2, code);
     }
 }
@@ -422,4 +450,47 @@ fn deliveries_leave_the_places_of_other_calls() {
     let mut pair = Pair::new(&Config { max_pending: 1, ..Config::default() });
     (0..3).for_each(|_| drop(pair.send("deliver", "add")));
     assert_eq!(pair.send("plain", "add").dest, "n2");
+}
+
+#[test]
+fn a_call_without_a_policy_is_retried_until_shortly_before_its_client_times_out() {
+    for (answer_within, end) in [(4500, 4000.0), (900, 800.0)] {
+        for form in ["callback", "await", "quorum"] {
+            let handler = messenger::handler_fn(move |request, cx| {
+                if form == "callback" {
+                    let later = cx.defer(request);
+                    let call = cx.call("n2", "add").exactly_once();
+                    return Ok(
+                        call.then(|_, outcome, cx| cx.answer_error(later, &outcome.unwrap_err().into()))?
+                    );
+                }
+                cx.wait(request, async move |node| {
+                    match form {
+                        "await" => drop(node.call("n2", "add").exactly_once().await?),
+                        _ => drop(node.quorum("add").to(["n2"]).needs(1).exactly_once().await?),
+                    }
+                    Ok(Answer::new("ok"))
+                })
+            });
+            let config = Config { answer_within: Duration::from_millis(answer_within), ..Config::default() };
+            let mut cluster = crate::one_node::n1(handler, config);
+            cluster.receive("c1", json!({"type": "add", "msg_id": 1}));
+            cluster.pass_ms(10_000);
+            let times = cluster.times();
+            assert!(times.len() > 3 && (times.last().unwrap() - end).abs() < 2.0, "{form}: {times:?}");
+            assert_eq!(cluster.bodies().last().unwrap()["code"], 0);
+        }
+    }
+}
+
+#[test]
+fn a_delivery_that_an_earlier_sender_has_given_up_never_runs() {
+    let mut pair = Pair::durable();
+    // A wrong `peer` gives error 12. Version 0.3.0 then ends the delivery, and marks no attempt.
+    for (name, peer, runs) in
+        [("d1.0.0.0", json!(5), 0), ("d1.0.1.0", json!("n1"), 0), ("d1.0.02.0", json!("n1"), 1)]
+    {
+        pair.0.tell("n1", "n2", json!({"type": "add", "peer": peer, "msg_id": 1, "$once": name}));
+        assert_eq!(pair.node("n2").handled.len(), runs);
+    }
 }

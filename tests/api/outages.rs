@@ -89,10 +89,9 @@ fn a_dead_peer_gets_few_messages_and_then_each_waiting_call() {
         for millis in test.attempts.values().flatten().filter(|millis| **millis >= 60_000) {
             *per_step.entry(millis).or_default() += 1;
         }
-        assert!(
-            per_step.values().all(|count| *count < waiting.end / 20),
-            "the retries are spread: {per_step:?}"
-        );
+        // The node sends a probe, and then at most two held attempts for each response.
+        let counts: Vec<_> = per_step.into_values().collect();
+        assert!(counts.windows(2).all(|pair| pair[1] <= 2 * pair[0] + 32), "{counts:?}");
     }
 }
 
@@ -122,17 +121,34 @@ fn a_lost_message_long_ago_stops_no_call() {
 }
 
 #[test]
-fn any_message_of_the_peer_ends_an_outage() {
-    let mut test = Test::new(BACKOFF, with_breaker());
-    for id in 0..1000 {
+fn only_a_response_ends_an_outage() {
+    for (message, is_sent) in
+        [(json!({"type": "heartbeat"}), false), (json!({"type": "ok", "in_reply_to": 0}), true)]
+    {
+        let mut test = Test::new(BACKOFF, with_breaker());
+        for id in 0..1000 {
+            test.request(id, &["n2"]);
+            test.step(None);
+        }
+        assert_eq!(test.codes[&999], Some(11));
+        test.cluster.receive("n2", message);
+        test.request(1000, &["n2"]);
+        test.step(None);
+        assert_eq!(test.attempts.contains_key(&1000), is_sent);
+    }
+}
+
+#[test]
+fn a_peer_that_only_sends_heartbeats_gets_first_attempts_and_few_retries() {
+    let mut test = Test::new(Policy::until_acknowledged(), Config::default());
+    for id in 0..3000 {
+        if id % 10 == 0 {
+            test.cluster.receive("n2", json!({"type": "heartbeat"}));
+        }
         test.request(id, &["n2"]);
         test.step(None);
     }
-    assert_eq!(test.codes[&999], Some(11));
-    test.cluster.receive("n2", json!({"type": "heartbeat"}));
-    test.request(1000, &["n2"]);
-    test.step(None);
-    assert!(test.attempts.contains_key(&1000));
+    assert!(test.attempts.len() == 3000 && test.messages() < 3500, "{}", test.messages());
 }
 
 #[test]
@@ -226,12 +242,12 @@ fn retries_do_not_hold_up_the_request_that_the_peer_waits_for() {
 }
 
 #[test]
-fn a_held_call_with_a_short_deadline_follows_a_message_of_the_peer() {
+fn a_held_call_with_a_short_deadline_follows_a_response() {
     let mut test = Test::new(Policy::repeat(30, Duration::from_millis(50)), with_breaker());
     (0..10).for_each(|id| test.request(id, &["n2"]));
     (0..130).for_each(|_| test.step(None));
     assert!(test.messages() < 230, "{}", test.messages());
-    test.cluster.receive("n2", json!({"type": "heartbeat"}));
+    test.cluster.receive("n2", json!({"type": "ok", "in_reply_to": 0}));
     (0..100).for_each(|_| test.step(Some(1)));
     assert!((0..10).all(|id| test.codes[&id].is_none()));
 }

@@ -4,7 +4,6 @@ use std::any::{Any, TypeId};
 
 use crate::burst::Slots;
 use crate::node::executor::waiters::WaiterKey;
-use crate::node::once::outbox::DeliveryKey;
 use crate::node::quorum::tally::VoteKey;
 
 /// The code that gets the outcome of a call.
@@ -13,7 +12,6 @@ pub(in crate::node) enum Recipient {
     Callback(CallbackKey),
     Waiter(WaiterKey),
     Vote(VoteKey),
-    Delivery(DeliveryKey),
 }
 
 /// A callback in [`Callbacks`]. Its owner has to [take](Callbacks::take) or [discard](Callbacks::discard) it, once.

@@ -3,27 +3,17 @@
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::callbacks::Recipient;
-use crate::json::write::write_next_key;
 use crate::node::context::Context;
 use crate::node::core::Core;
-use crate::rpc::link::{Link, holding_time};
-use crate::rpc::name::{AttemptName, CallName, Series};
+use crate::rpc::link::{Link, Probe};
+use crate::rpc::name::{CallName, Series};
 use crate::rpc::pending::{CallKey, PeerId};
 use crate::rpc::retry::Policy;
-use crate::wire::envelope::CALL_NAME;
+use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
-use crate::wire::out::OutBuffer;
 
 /// The calls to unresponsive peers leave one of this many places in the table of pending calls.
 const RESERVE: usize = 10;
-
-/// How a call gets its name.
-#[derive(Clone, Copy)]
-pub(in crate::node) enum Naming {
-    None,
-    Next,
-    Delivery(CallName),
-}
 
 impl<H> Context<'_, H> {
     /// Like [`start_call`](Self::start_call), with all its checks.
@@ -31,12 +21,17 @@ impl<H> Context<'_, H> {
     pub(super) fn start_guarded_call(
         &mut self,
         peer: PeerId,
-        policy: &Policy,
+        policy: Option<&Policy>,
         members: usize,
         callback: Option<Recipient>,
         is_foreground: bool,
         is_once: bool,
     ) -> Result<CallKey, RpcError> {
+        let policy = match policy {
+            Some(policy) => policy,
+            None if is_once => &Policy::within(self.core.config.answer_within),
+            None => &Policy::DEFAULT,
+        };
         if is_once {
             self.core.check_keeps_calls(peer)?;
         }
@@ -45,8 +40,7 @@ impl<H> Context<'_, H> {
         let core = &*self.core;
         let is_node = !(core.peers[peer.index()].is_service || core.writer.is_of_kv);
         let has_name = is_once || (core.config.dedup.is_some() && policy.attempts > 1 && is_node);
-        let naming = if has_name { Naming::Next } else { Naming::None };
-        Ok(self.send_guarded(peer, policy, members, callback, is_foreground, naming))
+        Ok(self.send_guarded(peer, policy, members, callback, is_foreground, has_name))
     }
 
     /// Returns error 11 if a limit or the breaker refuses a new call.
@@ -68,7 +62,7 @@ impl<H> Context<'_, H> {
             self.count_stalled_tasks();
         }
         let Some(link) = &self.core.peers[peer.index()].link else { return Ok(()) };
-        let reason = if link.is_unresponsive(now) && (room < limit / RESERVE || is_extra) {
+        let reason = if link.is_down(now) && (room < limit / RESERVE || is_extra) {
             "too many calls wait for it"
         } else if !policy.follows_peer && !self.core.link(peer).allows_call(now) {
             "its circuit breaker is open"
@@ -81,38 +75,28 @@ impl<H> Context<'_, H> {
 
     /// Adds a call that was admitted. Sends its first attempt, unless that has to wait for the peer.
     #[inline(always)]
-    pub(in crate::node) fn send_guarded(
+    fn send_guarded(
         &mut self,
         peer: PeerId,
         policy: &Policy,
         members: usize,
         callback: Option<Recipient>,
         is_foreground: bool,
-        naming: Naming,
+        has_name: bool,
     ) -> CallKey {
         let core = &mut *self.core;
         let now = core.now;
         let is_held =
-            policy.follows_peer && policy.attempts > 1 && core.link(peer).holds_attempt(now, policy, true);
+            policy.follows_peer && policy.attempts > 1 && !core.link(peer).passes(Probe::First, now);
         let waits = match &core.peers[peer.index()].link {
-            _ if is_held => holding_time(policy, &mut core.rng),
+            _ if is_held => Duration::ZERO,
             Some(link) => link.timeout(policy, 0, &mut core.rng),
             None => policy.wait.timeout(0, &mut core.rng),
         };
-        let name = match naming {
-            Naming::None => None,
-            Naming::Next => {
-                let series = Series { start: core.start(), is_delivery: false };
-                Some(CallName {
-                    series,
-                    number: self.continuations.calls.open_calls(peer, false).open_next(),
-                })
-            }
-            Naming::Delivery(name) => {
-                self.continuations.calls.open_delivery(peer, name.number);
-                Some(name)
-            }
-        };
+        let name = has_name.then(|| CallName {
+            series: Series { start: core.start(), is_delivery: false },
+            number: self.continuations.calls.open_calls(peer).open_next(),
+        });
 
         let (key, call, core, out) = self.add_call(peer, waits.min(policy.deadline), callback, is_foreground);
         if policy.attempts > 1 || name.is_some() {
@@ -121,38 +105,18 @@ impl<H> Context<'_, H> {
         if let Some(name) = name {
             call.set_name(name);
         }
-        let is_resumed = matches!(naming, Naming::Delivery(name) if name.series.start != core.start());
-        if is_resumed {
-            call.retries().expect("a delivery allows retries").resume();
-        }
         if is_held {
-            call.retries().expect("the policy allows retries").hold_first();
+            call.retries().expect("the policy allows retries").skip_first();
             core.writer.skip_msg_id();
+            self.hold_attempt(key, Probe::First, now + policy.deadline);
             return key;
         }
         if let Some(name) = name {
-            write_name(
-                &self
-                    .continuations
-                    .calls
-                    .open_calls(peer, name.series.is_delivery)
-                    .name(name, is_resumed.into()),
-                self.out,
-            );
+            self.continuations.calls.open_calls(peer).name(name, 0).write_field(self.out.line());
         }
         self.core.writer.end_not_inlined(self.out, b"");
         key
     }
-}
-
-/// Appends the field with the name of an attempt to the unfinished line.
-#[inline(always)]
-pub(super) fn write_name(name: &AttemptName, out: &mut OutBuffer) {
-    let line = out.line();
-    write_next_key(CALL_NAME, line);
-    line.push(b'"');
-    name.write(line);
-    line.push(b'"');
 }
 
 impl Core {

@@ -1,55 +1,67 @@
 //! Records the results of calls in the [link](crate::rpc::link) and the breaker of their peer.
 
 use super::attempts::remote_error;
+use crate::node::context::Context;
 use crate::node::core::{Core, Peer};
 use crate::rpc::breaker::{Breaker, Failure};
+use crate::rpc::link::Link;
+use crate::rpc::name::Scope;
 use crate::rpc::pending::PeerId;
 use crate::time::{Duration, Instant};
 use crate::wire::envelope::{Body, Envelope};
 use crate::wire::error::ErrorCode;
 
-impl Core {
-    /// Records a message while any peer has timeouts.
+impl<H> Context<'_, H> {
+    /// Records a message while any link [awaits one](Link::awaits_message).
     #[inline(never)]
     pub(in crate::node) fn record_message(&mut self, Envelope { src, body, .. }: &Envelope<'_>) {
-        let Some(&peer) = self.writer.peers.get(&**src) else { return };
-        if let Some(link) = self.peers[peer.index()].link.as_mut().filter(|link| link.awaits_message()) {
-            link.record_message(has_refusal(body));
-            self.peers_with_timeouts -= 1;
+        let core = &mut *self.core;
+        let Some(&peer) = core.writer.peers.get(&**src) else { return };
+        if !core.peers[peer.index()].link.as_ref().is_some_and(|link| link.awaits_message()) {
+            return;
+        }
+        let releases = core.update_link(peer, |link, now| match body.in_reply_to {
+            Some(_) => link.record_response(has_refusal(body), now),
+            None => link.record_life(now),
+        });
+        if releases {
+            // The response can end a held call, so the attempts leave after it is handled.
+            self.wake_link(peer, self.core.now);
         }
     }
+}
 
-    /// Records that a call has waited without a response since its `start`. `timeouts` is 1 if an attempt has timed out.
-    pub(in crate::node) fn record_waiting(&mut self, peer: PeerId, start: Instant, timeouts: u32) {
+impl Core {
+    /// Changes a link in a way that can make it [await a message](Link::awaits_message), or end that.
+    pub(super) fn update_link<T>(&mut self, peer: PeerId, change: impl FnOnce(&mut Link, Instant) -> T) -> T {
         let now = self.now;
         let link = self.link(peer);
-        let is_first = !link.awaits_message();
-        link.record_waiting(now, start, timeouts);
-        self.peers_with_timeouts += u32::from(is_first);
+        let before = u32::from(link.awaits_message());
+        let result = change(link, now);
+        let after = u32::from(link.awaits_message());
+        self.awaiting_links = self.awaiting_links + after - before;
+        result
     }
 
-    /// Records that a call still waits for a peer, unless a message has arrived from it.
-    pub(super) fn confirm_outage(&mut self, peer: PeerId, start: Instant) {
-        if self.link(peer).awaits_message() {
-            self.record_waiting(peer, start, 0);
-        }
+    /// Records that a call has waited without a response since its `start`.
+    pub(in crate::node) fn record_waiting(&mut self, peer: PeerId, start: Instant) {
+        self.update_link(peer, |link, now| link.record_waiting(now, start));
     }
 
-    /// Records the time from an attempt to its response.
+    /// Records the time from an attempt to its response. Returns `false` if that only says that the handler runs.
     #[inline(always)]
-    pub(super) fn record_round_trip(&mut self, peer: PeerId, took: Duration, body: &Body<'_>) {
+    pub(super) fn record_round_trip(&mut self, peer: PeerId, took: Duration, body: &Body<'_>) -> bool {
         self.writer.metrics.calls.record_round_trip(peer.index(), took);
-        if self.peers[peer.index()].link.is_some() {
-            self.record_response(peer, took, body);
-        }
+        self.peers[peer.index()].link.is_none() || self.record_response(peer, took, body)
     }
 
     #[inline(never)]
-    fn record_response(&mut self, peer: PeerId, took: Duration, body: &Body<'_>) {
+    fn record_response(&mut self, peer: PeerId, took: Duration, body: &Body<'_>) -> bool {
         self.link(peer).record_round_trip(took);
         if body.kind != "error" {
             self.record_success(peer);
         }
+        Scope::of(body) != Some(Scope::Running)
     }
 
     /// Records a reply to no pending call as a success, if its request is recent.

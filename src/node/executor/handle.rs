@@ -292,6 +292,7 @@ impl<H: 'static> Handle<H> {
         self.queue(move |handler, cx| {
             if !sender.is_closed() {
                 cx.core.writer.effects.current = origin;
+                cx.core.writer.note_state();
                 sender.send(act(handler, cx));
             }
         });
@@ -327,10 +328,12 @@ impl<H: 'static> Handle<H> {
     /// ```
     pub async fn until(&self, holds: impl Fn(&H) -> bool + 'static) {
         let (sender, receiver) = oneshot();
+        let origin = self.shared.origin.get();
         self.queue(move |_, cx| {
             cx.continuations.conditions.push_back(Condition {
                 holds: Box::new(holds),
                 was_true: false,
+                origin,
                 sender,
             });
         });

@@ -42,10 +42,9 @@ impl<H> Context<'_, H> {
             let Some(call) = self.continuations.calls.get_mut(call) else { continue };
             // An attempt can have a long timeout.
             if now - call.sent() >= PATIENCE {
-                self.core.record_waiting(call.peer, call.sent(), 0);
+                self.core.record_waiting(call.peer, call.sent());
             }
-            if self.core.peers[call.peer.index()].link.as_ref().is_some_and(|link| link.is_unresponsive(now))
-            {
+            if self.core.peers[call.peer.index()].link.as_ref().is_some_and(|link| link.is_down(now)) {
                 tasks.insert(task);
                 peers.insert(call.peer.index());
             }

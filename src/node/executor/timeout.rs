@@ -26,7 +26,7 @@ impl std::error::Error for TimedOut {}
 
 impl From<TimedOut> for RpcError {
     fn from(error: TimedOut) -> Self {
-        Self::new(ErrorCode::TIMEOUT, error.to_string())
+        Self::new(ErrorCode::TIMEOUT, error.to_string()).inherited()
     }
 }
 

@@ -1,143 +1,164 @@
-//! Looks up a named request before its handler runs, and stores the response.
-
-use std::mem;
+//! Looks up a named request before its handler runs, and responds to a further attempt.
 
 use super::journal::State;
-use super::received::{Admission, Run, Scope};
-use crate::json::value::Value;
-use crate::json::write::{WriteJson as _, write_next_key};
+use super::received::Run;
 use crate::node::core::Core;
 use crate::node::output::fields::type_among;
-use crate::node::output::writer::MessageWriter;
-use crate::rpc::name::AttemptName;
-use crate::wire::envelope::{CALL_NAME, Envelope, OwnedBody};
-use crate::wire::error::ErrorCode;
+use crate::rpc::name::{AttemptName, Scope};
+use crate::wire::envelope::{Body, Envelope, OwnedBody};
 use crate::wire::out::OutBuffer;
 
-/// The type of the response to a delivery whose handler has sent none.
-const ACKNOWLEDGEMENT: &str = "delivered";
+/// The fields of the responses that no handler has written.
+pub(super) const ACKNOWLEDGEMENT: &str = r#""type":"delivered""#;
+const RUNNING: &str = r#""type":"running""#;
+const ENDED: &str = r#""type":"error","code":0,"text":"the sender has ended this call""#;
+const DROPPED: &str = r#""type":"error","code":0,"text":"the response to this call is no longer stored""#;
 
 /// What to do with a request that has a name.
 pub(in crate::node) enum Named {
     /// Handle the request with these fields, which lack the name.
-    New(OwnedBody),
+    New(Run, OwnedBody),
     /// The handler must not get the request.
-    Duplicate,
+    Seen(Run),
+    /// The request has arrived before `init`.
+    Early,
     /// The field is part of the sender's own data.
     Foreign,
 }
 
+/// What to do with an attempt.
+enum Admission {
+    Run,
+    /// The delivery has overtaken its predecessor.
+    Hold,
+    /// The handler runs already, or has sent no response.
+    Running,
+    /// Respond with the stored response.
+    Stored,
+    Respond(&'static str, Option<Scope>),
+}
+
 impl Core {
-    /// Returns the name of a request, its sender, and the index of the name in the tape, if it is a call of a peer.
-    ///
-    /// Before `init`, any sender can be a peer, and has no index.
+    /// Returns the name of a request and its index in the tape, if it is a call of a peer. Before `init`, any sender can be one.
     #[inline(always)]
-    pub(in crate::node) fn find_name(
-        &mut self,
-        request: &Envelope<'_>,
-    ) -> Option<(AttemptName, Option<usize>, usize)> {
+    pub(in crate::node) fn find_name(&self, request: &Envelope<'_>) -> Option<(AttemptName, usize)> {
         let (range, index) = request.body.call_name().filter(|_| request.body.msg_id.is_some())?;
         let name = AttemptName::parse(request.body.lines(), range)?;
-        if self.cluster.is_none() {
-            return Some((name, None, index));
-        }
-        let MessageWriter { received, peers, .. } = &mut self.writer;
-        let sender = received.find_sender(&request.src);
-        let sender = sender
-            .or_else(|| peers.contains_key(&*request.src).then(|| received.add_sender(&request.src)))?;
-        Some((name, Some(sender), index))
+        (self.cluster.is_none() || self.writer.peers.contains_key(&*request.src)).then_some((name, index))
     }
 
     /// Looks up a request that has the field of a name. Responds to a duplicate.
     #[inline(never)]
     pub(in crate::node) fn admit_named(&mut self, request: &Envelope<'_>, out: &mut OutBuffer) -> Named {
-        let (Some((name, sender, index)), Some(msg_id)) = (self.find_name(request), request.body.msg_id)
-        else {
-            return Named::Foreign;
-        };
-        // Before `init`, a refusal cannot be saved. The sender retries after its timeout.
-        let Some(sender) = sender else { return Named::Duplicate };
-        // Until the journal is used, nothing clears this flag.
-        self.writer.effects.has_any &= mem::replace(&mut self.journal.is_used, true);
-        self.journal.lacks_entries |= !self.log.is_used();
-
-        let writer = &mut self.writer;
-        writer.received.saves_all = self.log.is_used();
-        match writer.received.admit(sender, &name) {
-            Admission::Run(run) => {
-                writer.handled = Some(run);
-                return Named::New(request.body.without_call_name(index));
-            }
-            Admission::Drop => writer.counters.duplicates_dropped += 1,
-            Admission::Respond(fields, scope) => {
-                let fields = fields.to_vec();
-                writer.start_with_members(out, &request.src, &type_among(&fields), &fields);
-                write_scope(scope, out);
-                writer.end(out, msg_id.as_str().as_bytes());
-                writer.counters.duplicates_answered += 1;
-                writer.metrics.count_response(&request.body.kind);
-            }
+        let Some((name, index)) = self.find_name(request) else { return Named::Foreign };
+        // A refusal cannot be saved yet. The sender retries after its timeout.
+        if self.cluster.is_none() {
+            return Named::Early;
         }
-        Named::Duplicate
+        self.journal.is_used = true;
+
+        let received = &mut self.writer.received;
+        let series = received.find(&request.src, name.call.series).unwrap_or_else(|| {
+            let series = received.add(&request.src, name.call.series);
+            self.journal.is_outdated |= received.shrink_earlier(series);
+            series
+        });
+        let fields = || request.body.without_call_name(index);
+        self.admit_attempt(series, name, &request.src, &request.body, fields, out)
     }
 
-    /// Ends a named request whose handler has neither responded nor deferred. A delivery is acknowledged.
-    #[cold]
-    pub(in crate::node) fn end_without_response(&mut self, request: &Envelope<'_>, out: &mut OutBuffer) {
-        let writer = &mut self.writer;
-        let (Some(run), Some(msg_id)) = (writer.handled.take(), request.body.msg_id) else { return };
-        if run.call.series.is_delivery {
-            writer.start_call(out, request.src.as_bytes(), ACKNOWLEDGEMENT);
-            writer.store_response(run, out);
-            writer.end(out, msg_id.as_str().as_bytes());
-        } else {
-            writer.received.finish(run, State::NoResponse, &[]);
+    /// Admits the held delivery after this one, if that has started. `src` is their sender.
+    #[inline]
+    pub(in crate::node) fn admit_next(&mut self, run: Run, src: &str, out: &mut OutBuffer) -> Option<Named> {
+        let calls = &mut self.writer.received.all[run.series];
+        if !calls.series.is_delivery || !calls.has_started(run.number) {
+            return None;
         }
+        let (name, fields) = calls.take_held(run.number + 1)?;
+        Some(self.admit_attempt(run.series, name, src, &fields.body(), || fields.clone(), out))
     }
-}
 
-impl MessageWriter {
-    /// Stores the unfinished message, if the request in the handler is named. The message is its response.
     #[inline(always)]
-    pub(in crate::node) fn store_direct_response(&mut self, out: &mut OutBuffer) {
-        if let Some(run) = self.handled {
-            self.handled = None;
-            self.store_response(run, out);
-        }
-    }
+    fn admit_attempt(
+        &mut self,
+        series: usize,
+        name: AttemptName,
+        src: &str,
+        body: &Body<'_>,
+        fields: impl FnOnce() -> OwnedBody,
+        out: &mut OutBuffer,
+    ) -> Named {
+        let msg_id = body.msg_id.expect("a named request has one");
+        let run = Run { series, number: name.call.number, msg_id: msg_id.as_u64().unwrap_or(u64::MAX) };
+        let admission = self.look_up(run, &name);
 
-    /// Takes the named request in the handler, because it is deferred.
-    #[cold]
-    pub(in crate::node) fn defer_named(&mut self) -> Option<Box<Run>> {
-        let run = self.handled.take()?;
-        self.received.defer(run);
-        Some(Box::new(run))
-    }
-
-    /// Stores the unfinished message as the response to a call. An error gets its scope.
-    #[inline(never)]
-    pub(in crate::node) fn store_response(&mut self, run: Run, out: &mut OutBuffer) {
-        let start = out.end() + self.header_len(self.received.sender_json(run));
-        let fields = &out.line()[start..];
-        let state = if self.trace.is_staged_type("error") {
-            State::of_error(code_among(fields))
-        } else {
-            State::Succeeded
+        let writer = &mut self.writer;
+        let calls = &mut writer.received.all[series];
+        let (response, scope) = match admission {
+            Admission::Run => {
+                writer.handled = Some(run);
+                return Named::New(run, fields());
+            }
+            Admission::Hold => {
+                calls.hold(name, fields());
+                return Named::Seen(run);
+            }
+            Admission::Running if !name.is_patient => {
+                writer.counters.duplicates_dropped += 1;
+                return Named::Seen(run);
+            }
+            Admission::Running => (RUNNING.into(), Some(Scope::Running)),
+            Admission::Respond(response, scope) => (response.into(), scope),
+            Admission::Stored => {
+                let entry = calls.entries.get(run.number).expect("it has the response");
+                (entry.response.bytes().to_vec(), writer.scope(run))
+            }
         };
-        let scope = self.received.finish(run, state, fields);
-        write_scope(scope, out);
-    }
-}
 
-fn write_scope(scope: Option<Scope>, out: &mut OutBuffer) {
-    if let Some(scope) = scope {
-        write_next_key(CALL_NAME, out.line());
-        scope.name().write_json(out.line());
+        writer.start_with_members(out, src, &type_among(&response), &response);
+        Scope::write(scope, out.line());
+        writer.end(out, msg_id.as_str().as_bytes());
+        writer.counters.duplicates_answered += 1;
+        writer.metrics.count_response(&body.kind);
+        Named::Seen(run)
     }
-}
 
-/// Returns the code of an error with these fields. Without a valid one, the sender takes it for a crash.
-fn code_among(fields: &[u8]) -> ErrorCode {
-    let body = format!("{{{}}}", String::from_utf8_lossy(fields));
-    Value::of_checked(&body).member("code").and_then(Value::as_i64).map_or(ErrorCode::CRASH, ErrorCode)
+    #[inline(always)]
+    fn look_up(&mut self, run: Run, name: &AttemptName) -> Admission {
+        let (number, is_delivery) = (run.number, name.call.series.is_delivery);
+        let calls = &mut self.writer.received.all[run.series];
+        calls.advance(name);
+        if calls.entries.get(number).is_none() {
+            match calls.is_dropped(number) {
+                true if is_delivery => return Admission::Respond(ACKNOWLEDGEMENT, None),
+                true => return Admission::Respond(DROPPED, Some(Scope::Stored)),
+                false if number < calls.floor => return Admission::Respond(ENDED, Some(Scope::Stored)),
+                false => {}
+            }
+        }
+
+        let is_early = name.follows && !calls.has_started(number - 1);
+        let entry = calls.entries.get_or_default(number);
+        entry.has_first |= name.attempt == 0;
+        match entry.state {
+            State::Awaited | State::Panicked => {}
+            // No such result ends a delivery, and a restart of its sender counts its attempts anew.
+            State::Repeatable if is_delivery || name.attempt > entry.attempt => {}
+            State::Finished if is_delivery && name.is_patient && entry.is_unreadable() => {}
+            State::Running | State::Unanswered => return Admission::Running,
+            State::Repeatable | State::Finished => return Admission::Stored,
+        }
+        if is_early {
+            return Admission::Hold;
+        }
+        if entry.state == State::Panicked {
+            let (code, response) = (entry.code, entry.response.bytes().to_vec());
+            self.writer.received.finish(run, State::Finished, code, &response);
+            return Admission::Stored;
+        }
+
+        (entry.state, entry.attempt) = (State::Running, name.attempt);
+        calls.take_held(number);
+        Admission::Run
+    }
 }

@@ -3,40 +3,24 @@
 //! After [`CALLS_MARK`], a record has the word of its [`Change`], a space, a [name](crate::rpc::name), a space, the peer's id
 //! as JSON, a newline, and the fields of a message. The mark alone replaces all earlier records of calls.
 
-use crate::rpc::name::{AttemptName, CallName};
+use crate::rpc::name::AttemptName;
 use crate::store::{CALLS_MARK, Records, parse_record};
-use crate::wire::error::ErrorCode;
 
 /// How far the receiver of a call is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum State {
-    /// No attempt has arrived.
+    /// The next attempt runs the handler.
     #[default]
     Awaited,
+    /// In the log, the handler has also had an effect.
     Running,
-    /// The handler has returned without a response.
-    NoResponse,
-    Succeeded,
-    /// The response is an indeterminate error.
-    Failed,
-    /// The response is a definite error other than 11.
-    Refused,
-    /// The response is error 11. It stands for the attempts up to that of the entry, and a later one runs again.
-    Unavailable,
-}
-
-impl State {
-    pub(super) const fn of_error(code: ErrorCode) -> Self {
-        match code {
-            ErrorCode::TEMPORARILY_UNAVAILABLE => Self::Unavailable,
-            _ if code.is_definite() => Self::Refused,
-            _ => Self::Failed,
-        }
-    }
-
-    pub(super) const fn is_refusal(self) -> bool {
-        matches!(self, Self::Refused | Self::Unavailable)
-    }
+    /// The handler has returned without a response. The entry has the `msg_id` of its request in place of one.
+    Unanswered,
+    Finished,
+    /// The response is an error that stands for the attempts up to that of the entry. A later one runs again.
+    Repeatable,
+    /// The node has halted at a panic of the handler. Earlier deliveries of that turn are lost, so this one waits for them.
+    Panicked,
 }
 
 /// What a record says.
@@ -46,35 +30,41 @@ pub(super) enum Change {
     Entry(State),
     /// The received calls below the number have ended, unless they have an entry.
     Floor,
+    /// The received calls from the floor up to the number have run, and have no entries.
+    Dropped,
     /// The outbox has a new delivery.
     Delivery,
+    /// A delivery has failed with an error, and stays in the outbox.
+    Kept,
     /// A delivery has left the outbox.
     Delivered,
 }
 
-const WORDS: [(Change, &str); 10] = [
-    (Change::Entry(State::Succeeded), "succeeded"),
+/// Version 4 of the log has the last three words.
+const WORDS: [(Change, &str); 14] = [
+    (Change::Entry(State::Finished), "finished"),
     (Change::Delivery, "delivery"),
     (Change::Delivered, "delivered"),
     (Change::Entry(State::Running), "running"),
-    (Change::Entry(State::Refused), "refused"),
-    (Change::Entry(State::Unavailable), "unavailable"),
-    (Change::Entry(State::Failed), "failed"),
-    (Change::Entry(State::NoResponse), "no-response"),
+    (Change::Entry(State::Repeatable), "unavailable"),
+    (Change::Entry(State::Unanswered), "no-response"),
     (Change::Entry(State::Awaited), "awaited"),
+    (Change::Entry(State::Panicked), "panicked"),
     (Change::Floor, "floor"),
+    (Change::Dropped, "dropped"),
+    (Change::Kept, "kept"),
+    (Change::Entry(State::Finished), "succeeded"),
+    (Change::Entry(State::Finished), "refused"),
+    (Change::Entry(State::Finished), "failed"),
 ];
 
 /// What the log has of the calls.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(in crate::node) struct Journal {
     /// Whether the node has received a named call, or has had a delivery.
     pub(in crate::node) is_used: bool,
-    /// Whether the node has had calls before its first record, of which the log has only the refusals.
-    pub(super) lacks_entries: bool,
-    /// Whether a snapshot in this step has dropped records of calls.
-    pub(super) is_dropped: bool,
+    /// Whether this step has to write the whole tables: after a snapshot has dropped their records, or after they have shrunk.
+    pub(super) is_outdated: bool,
     /// Whether the store keeps the records of calls at a snapshot.
     pub(in crate::node) survives_snapshots: bool,
     /// Bytes of the last whole tables.
@@ -98,11 +88,6 @@ pub(super) fn push(change: Change, peer: &[u8], name: &AttemptName, fields: &[u8
     });
 }
 
-/// The name for a record that needs only the call.
-pub(super) const fn name_of(call: CallName) -> AttemptName {
-    AttemptName { call, attempt: 0, floor: 0, exceptions: Vec::new() }
-}
-
 /// Returns the change, the name, the peer and the fields of a record without its mark.
 pub(super) fn parse(record: &[u8]) -> Option<(Change, AttemptName, String, &[u8])> {
     let (head, fields) = record.split_at(memchr::memchr(b'\n', record)?);
@@ -111,4 +96,9 @@ pub(super) fn parse(record: &[u8]) -> Option<(Change, AttemptName, String, &[u8]
     let &(change, _) = WORDS.iter().find(|(_, known)| known.as_bytes() == word)?;
     let name = parts.next()?;
     Some((change, AttemptName::parse(name, 0..name.len())?, parse_record(parts.next()?).ok()?, &fields[1..]))
+}
+
+/// Returns the `msg_id` in the record of an [unanswered](State::Unanswered) call. Version 4 of the log has none.
+pub(super) fn parse_msg_id(fields: &[u8]) -> Option<u64> {
+    str::from_utf8(fields).ok()?.parse().ok()
 }

@@ -73,6 +73,10 @@ impl<T: Default> NumberMap<T> {
         shrink(&mut self.ascending);
     }
 
+    pub(super) fn into_entries(self) -> impl Iterator<Item = (u64, T)> {
+        self.ascending.into_iter().chain(self.others)
+    }
+
     /// The entries, in no particular order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         let ascending = self.ascending.iter().map(|(number, value)| (*number, value));

@@ -1,5 +1,6 @@
 //! The fields of a message, for all builders of messages.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use serde_core::Serialize;
@@ -9,7 +10,7 @@ use crate::json::to_json::ToJson;
 use crate::json::typed::{Unwritable, variant_of, write_body, write_variant};
 use crate::json::value::Value;
 use crate::json::walk::next_member;
-use crate::json::write::{write_in_one_line, write_name, write_next_key};
+use crate::json::write::{write_in_one_line, write_member, write_name, write_next_key};
 use crate::node::spare::Buffer;
 use crate::rpc::effects::is_read;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -290,10 +291,31 @@ pub(super) fn type_name(written: &[u8]) -> String {
 }
 
 /// Returns the type of a body with these members.
-pub(in crate::node) fn type_among(members: &[u8]) -> String {
+pub(in crate::node) fn type_among(members: &[u8]) -> Cow<'_, str> {
+    // Nearly all bodies begin with a type without escapes.
+    if let Some(rest) = members.strip_prefix(br#""type":""#)
+        && let Some(end) = memchr::memchr2(b'"', b'\\', rest).filter(|&end| rest[end] == b'"')
+    {
+        return String::from_utf8_lossy(&rest[..end]);
+    }
     let body = format!("{{{}}}", String::from_utf8_lossy(members));
     let kind = Value::of_checked(&body).member("type").and_then(Value::as_str);
-    kind.unwrap_or_default().into_owned()
+    kind.unwrap_or_default().into_owned().into()
+}
+
+/// Returns the code of a response with these members, if it is an error. Without a valid code, a sender takes it for a crash.
+pub(in crate::node) fn error_code_among(members: &[u8]) -> Option<ErrorCode> {
+    (members.starts_with(b"\"") && type_among(members) == "error").then(|| {
+        let body = format!("{{{}}}", String::from_utf8_lossy(members));
+        Value::of_checked(&body).member("code").and_then(Value::as_i64).map_or(ErrorCode::CRASH, ErrorCode)
+    })
+}
+
+/// Appends the members of an error response.
+pub(in crate::node) fn write_error(error: &RpcError, line: &mut Vec<u8>) {
+    line.extend_from_slice(br#""type":"error""#);
+    write_member("code", &error.code.0, line);
+    write_member("text", &&*error.text, line);
 }
 
 /// The error for a whole body that cannot be sent.

@@ -142,11 +142,11 @@ impl<S> QuorumCall<S> {
 
     /// Sets the attempts and timeouts for each receiver. The default is one attempt of 1 s.
     pub const fn policy(mut self, policy: Policy) -> Self {
-        self.tally.rules.policy = policy;
+        self.tally.rules.policy = Some(policy);
         self
     }
 
-    /// Makes the handler of each receiver run at most once: see [`Call::exactly_once`](crate::node::Call::exactly_once).
+    /// Makes the request take effect at most once at each receiver: see [`Call::exactly_once`](crate::node::Call::exactly_once).
     pub const fn exactly_once(mut self) -> Self {
         self.tally.rules.is_once = true;
         self

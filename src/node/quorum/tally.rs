@@ -43,7 +43,7 @@ pub(in crate::node) struct Rules {
     pub(super) has_receivers: bool,
     pub(super) needed: Option<usize>,
     pub(super) accepts: Option<Accepts>,
-    pub(in crate::node) policy: Policy,
+    pub(in crate::node) policy: Option<Policy>,
     pub(super) is_once: bool,
 }
 

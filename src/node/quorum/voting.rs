@@ -72,7 +72,14 @@ impl<H> Context<'_, H> {
         let Tally { body, rules, receivers, calls, pending, needed, votes, .. } = tally;
         for name in receivers {
             let recipient = Recipient::Vote(VoteKey::new(key, calls.len()));
-            match self.send_body(name.bytes(), body, &rules.policy, recipient, is_foreground, rules.is_once) {
+            match self.send_body(
+                name.bytes(),
+                body,
+                rules.policy.as_ref(),
+                recipient,
+                is_foreground,
+                rules.is_once,
+            ) {
                 Ok(CallId(id)) => {
                     let peer = self.core.writer.peer.expect("the call has a receiver");
                     calls.push(Some((Rc::clone(&self.core.peers[peer.index()].id), id)));
@@ -113,6 +120,7 @@ impl<H> Context<'_, H> {
             Caller::Callback(callback) => {
                 let result = tally.take_result();
                 self.continuations.tasks.shared.waiters.borrow_mut().recycle_tally(tally);
+                self.core.writer.note_state();
                 callback(handler, result, self);
             }
         }

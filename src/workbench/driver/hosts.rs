@@ -322,10 +322,14 @@ impl Host {
 
     /// Lets the node handle its input, timers and disk, and updates `due`. Returns whether there was anything to handle.
     fn take_turn(&mut self, inbox: &mut OutBuffer, now: Instant) -> bool {
-        let Some(node) = self.node.as_mut().filter(|node| !self.is_paused && node.halted().is_none()) else {
+        let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else {
             self.due = NOT_DUE;
             return false;
         };
+
+        if node.halted().is_some() {
+            return self.commit_last_records(now);
+        }
 
         let clock = if self.uses_clock { &self.clock } else { &const { Clock::new() } };
         let own_now = clock.read(now);
@@ -348,9 +352,7 @@ impl Host {
         }
 
         if node.halted().is_some() {
-            // A process exits here, before it writes the output of its turn.
-            self.out = OutBuffer::new();
-            self.due = NOT_DUE;
+            self.commit_last_records(now);
             return true;
         }
 
@@ -366,6 +368,19 @@ impl Host {
         }
 
         self.due = [due.map(|due| clock.reaches(due)), self.disk.poll_timeout()];
+        is_busy
+    }
+
+    /// Lets the disk of a halted node go on. A process exits after this commit, without the output of its turn.
+    #[cold]
+    fn commit_last_records(&mut self, now: Instant) -> bool {
+        let node = self.node.as_mut().expect("it has halted");
+        if self.disk.end_write(now) {
+            node.handle_durable(&mut self.out);
+        }
+        let is_busy = node.poll_persist().map(|records| self.disk.write(now, records)).is_some();
+        self.out = OutBuffer::new();
+        self.due = [None, self.disk.poll_timeout()];
         is_busy
     }
 }
