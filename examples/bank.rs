@@ -3,14 +3,11 @@
 //! A transfer is a debit that takes effect once, and then a credit that is delivered.
 
 use messenger::store::{BadRecord, parse_record};
-use messenger::{
-    Answer, Cluster, Context, Duration, Handle, Policy, Request, Result, RpcError, TypedHandler,
-};
+use messenger::{Answer, Cluster, Context, Handle, Policy, Request, Result, RpcError, TypedHandler};
 use serde::{Deserialize, Serialize};
 
 const ACCOUNTS: usize = 8;
 const FIRST_BALANCE: i64 = 10;
-const RETRY: Policy = Policy::backoff(6, Duration::from_millis(200), Duration::from_secs(1));
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -47,9 +44,8 @@ impl TypedHandler for Shard {
         match body {
             Message::Transfer { from, to, amount } if from.max(to) < ACCOUNTS => {
                 cx.wait(request, async move |node| {
-                    let debit =
-                        node.call_with(owner(node.cluster(), from), &Message::Debit { from, to, amount });
-                    debit.policy(RETRY).exactly_once().await?;
+                    let debit = Message::Debit { from, to, amount };
+                    node.call_with(owner(node.cluster(), from), &debit).exactly_once().await?;
                     Ok(Answer::with(&Message::TransferOk))
                 })
             }
@@ -93,9 +89,9 @@ fn owner(cluster: &Cluster, account: usize) -> &str {
 async fn read(node: Handle<Shard>) -> Result<Answer> {
     let mut last = None;
     for _ in 0..8 {
-        let audit = node.quorum_with(&Message::Audit).needs(node.cluster().size()).policy(RETRY).await?;
+        let audit = node.quorum_with(&Message::Audit).policy(Policy::until_acknowledged());
         let mut sum = Shard::default();
-        for (_, response) in audit.accepted {
+        for (_, response) in audit.needs(node.cluster().size()).await?.accepted {
             let shard: Shard = response.parse()?;
             sum.changes.iter_mut().zip(shard.changes).for_each(|(sum, change)| *sum += change);
             (sum.debits, sum.credits) = (sum.debits + shard.debits, sum.credits + shard.credits);
