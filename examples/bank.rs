@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 const ACCOUNTS: usize = 8;
 const FIRST_BALANCE: i64 = 10;
+const RETRY: Policy = Policy::until_acknowledged();
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -89,9 +90,9 @@ fn owner(cluster: &Cluster, account: usize) -> &str {
 async fn read(node: Handle<Shard>) -> Result<Answer> {
     let mut last = None;
     for _ in 0..8 {
-        let audit = node.quorum_with(&Message::Audit).policy(Policy::until_acknowledged());
+        let audit = node.quorum_with(&Message::Audit).needs(node.cluster().size()).policy(RETRY);
         let mut sum = Shard::default();
-        for (_, response) in audit.needs(node.cluster().size()).await?.accepted {
+        for (_, response) in node.timeout(std::time::Duration::from_secs(4), audit).await??.accepted {
             let shard: Shard = response.parse()?;
             sum.changes.iter_mut().zip(shard.changes).for_each(|(sum, change)| *sum += change);
             (sum.debits, sum.credits) = (sum.debits + shard.debits, sum.credits + shard.credits);

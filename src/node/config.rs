@@ -16,12 +16,12 @@ pub struct Config {
     /// The smallest `msg_id` of a call. If `None`, the reactor chooses another number at each start, so a late reply to an
     /// earlier process of the node matches no call of this process.
     pub first_call_id: Option<u64>,
-    /// Maximum pending calls. Further calls fail with code 11 and are not sent. For an unresponsive peer, the
+    /// Maximum pending calls. Further calls fail with code 11 and are not sent. For a peer that is down, the
     /// limit is a tenth lower.
     pub max_pending: usize,
     /// Maximum tasks of async code. Further requests that need a task get error 11.
     ///
-    /// For each unresponsive peer, as many tasks can wait in addition. Further tasks get code 11 if they call that peer.
+    /// For each peer that is down, as many tasks can wait in addition. Further tasks get code 11 if they call that peer.
     ///
     /// It also limits the closures of [`Handle::blocking`](super::Handle::blocking), and the pending calls of the node
     /// `lin-kv`. A node keeps about 150 bytes for each task of its peak. The allocator can keep more.

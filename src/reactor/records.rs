@@ -25,11 +25,14 @@ impl Records {
 
     /// Passes the stored records to the node.
     pub(super) fn recover<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
-        node.set_store(self.folder.is_some());
         if let Some(folder) = &mut self.folder {
+            node.keep_calls_at_snapshots();
             folder.start(node.handler().accepts_copied_data(), &mut |record| node.recover(record))?;
-        } else if !self.is_in_memory {
-            node.refuse_records();
+        } else {
+            node.set_volatile();
+            if !self.is_in_memory {
+                node.refuse_records();
+            }
         }
         Ok(())
     }

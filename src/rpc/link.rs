@@ -1,6 +1,6 @@
 //! What a node has observed of a peer: its round trip, and whether it is down.
 //!
-//! A peer is down if calls wait for it in vain for a second. Only a response shows that it serves calls again, also a late
+//! A peer is down if calls to it time out for a second without a response. Only a response shows that it serves calls again, also a late
 //! one. Until then, it gets one [`Probe`] of each kind in a second, and further attempts are held in a queue. Each response
 //! then releases some of them.
 
@@ -21,7 +21,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 /// A breaker refuses new calls to a peer that has not responded for this time. It is the timeout of clients.
 const REFUSES_AFTER: Duration = Duration::from_secs(5);
 
-/// Timeouts say nothing about a peer if no call has waited for it for this time. A message of the peer lasts as long.
+/// An outage ends if no call has waited for this time. A message of the peer lets first attempts pass as long.
 const EVIDENCE_LASTS: Duration = Duration::from_secs(3);
 
 /// The longest timeout that follows from a round trip.
@@ -54,13 +54,22 @@ pub(crate) enum Probe {
     Delivery,
 }
 
+/// The attempts of deliveries that have timed out together.
+#[derive(Clone, Copy)]
+pub(crate) struct Timeouts {
+    pub(crate) count: u64,
+    pub(crate) first_sent: Instant,
+    /// The cost of those that the receiver cannot be holding.
+    pub(crate) lost: usize,
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Outage {
     since: Instant,
-    /// When a call has last waited in vain.
+    /// When a call has last waited without a response.
     confirmed: Instant,
-    /// Until this time, a message of the peer shows that it lives.
-    lives_until: Instant,
+    /// Until this time, first attempts pass, because the peer has sent a message.
+    active_until: Instant,
     next_probes: [Instant; 3],
 }
 
@@ -115,41 +124,42 @@ impl Link {
     }
 
     /// Records a message of the peer that is no response. Returns whether held attempts can leave.
-    pub(crate) fn record_life(&mut self, now: Instant) -> bool {
+    pub(crate) fn record_message(&mut self, now: Instant) -> bool {
         let Some(outage) = &mut self.outage else { return false };
-        outage.lives_until = now + EVIDENCE_LASTS;
+        outage.active_until = now + EVIDENCE_LASTS;
         !self.held[Probe::First as usize].is_empty()
     }
 
     /// Records that a call has waited without a response since its `start`.
     pub(crate) fn record_waiting(&mut self, now: Instant, start: Instant) {
-        let new = Outage { since: now, confirmed: now, lives_until: Instant::START, next_probes: [now; 3] };
+        let new = Outage { since: now, confirmed: now, active_until: Instant::START, next_probes: [now; 3] };
         self.outage = Some(Outage { confirmed: now, ..self.current_outage(start).unwrap_or(new) });
     }
 
-    /// Records a timeout of the deliveries that were sent from `start` on.
-    pub(crate) fn record_lost_deliveries(&mut self, now: Instant, start: Instant) {
-        self.window.record_timeout(self.outage.is_some());
-        self.record_waiting(now, start);
+    /// Records the timeouts of deliveries. The window starts anew if an attempt that was sent in an outage has timed out.
+    pub(crate) fn record_timeouts(&mut self, timeouts: Timeouts, now: Instant) {
+        let is_repeated = self.outage.is_some_and(|outage| outage.since <= timeouts.first_sent);
+        self.window.shrink(if is_repeated { usize::MAX } else { timeouts.lost });
+        self.record_waiting(now, timeouts.first_sent);
     }
 
     fn current_outage(&self, now: Instant) -> Option<Outage> {
         self.outage.filter(|outage| now - outage.confirmed <= EVIDENCE_LASTS)
     }
 
-    /// Whether calls have waited in vain for this time.
-    fn is_silent_for(&self, length: Duration, now: Instant) -> bool {
+    /// Whether calls have waited without a response for this time.
+    fn has_outage_of(&self, length: Duration, now: Instant) -> bool {
         self.current_outage(now).is_some_and(|outage| outage.confirmed - outage.since >= length)
     }
 
     pub(crate) fn is_down(&self, now: Instant) -> bool {
-        self.is_silent_for(PATIENCE, now)
+        self.has_outage_of(PATIENCE, now)
     }
 
     /// Whether an attempt of a kind may leave. If the peer is down, it then is the probe.
     pub(crate) fn passes(&mut self, kind: Probe, now: Instant) -> bool {
-        let lives = self.outage.is_some_and(|outage| now < outage.lives_until);
-        !self.is_down(now) || (kind == Probe::First && lives) || self.take_probe(kind, now)
+        let is_active = self.outage.is_some_and(|outage| now < outage.active_until);
+        !self.is_down(now) || (kind == Probe::First && is_active) || self.take_probe(kind, now)
     }
 
     fn take_probe(&mut self, kind: Probe, now: Instant) -> bool {
@@ -165,13 +175,13 @@ impl Link {
     pub(crate) fn allows_call(&mut self, now: Instant) -> bool {
         let Some(breaker) = &self.breaker else { return true };
         // Only the ends of calls can close a breaker that they have opened, so its own probes come first.
-        let is_silent =
-            breaker.is_closed() && self.is_silent_for(REFUSES_AFTER.max(breaker.cool_down()), now);
-        (!is_silent || self.take_probe(Probe::First, now))
+        let is_refused =
+            breaker.is_closed() && self.has_outage_of(REFUSES_AFTER.max(breaker.cool_down()), now);
+        (!is_refused || self.take_probe(Probe::First, now))
             && self.breaker.as_mut().is_none_or(|breaker| breaker.allows(now))
     }
 
-    /// Holds the next attempt of a call. `is_pending` tells which of the other held calls have not ended.
+    /// Holds the next attempt of a call. `is_pending` returns which of the other held calls have not ended.
     pub(crate) fn hold(&mut self, kind: Probe, call: CallKey, is_pending: impl FnMut(&CallKey) -> bool) {
         let held = &mut self.held[kind as usize];
         if held.len() == held.capacity() {
@@ -215,7 +225,7 @@ impl Link {
         let kinds =
             [Probe::First, Probe::Retry].into_iter().filter(|&kind| !self.held[kind as usize].is_empty());
         let probe = |kind| self.next_probe(kind).filter(|&next| next > now && self.is_down(now));
-        kinds.map(|kind| probe(kind).unwrap_or(now + self.delivery_timeout(1))).min()
+        kinds.map(|kind| probe(kind).unwrap_or(now + self.delivery_timeout())).min()
     }
 
     pub(crate) fn record_round_trip(&mut self, took: Duration) {
@@ -236,8 +246,14 @@ impl Link {
         if policy.follows_peer { self.follow(policy.wait) } else { policy.wait }.timeout(k, rng)
     }
 
-    /// Returns the timeout of a delivery with this number of attempts. It needs no jitter, because a window paces them.
-    pub(crate) fn delivery_timeout(&self, attempts: u32) -> Duration {
+    /// Returns the timeout of a delivery, which doubles while no response arrives.
+    pub(crate) fn delivery_timeout(&self) -> Duration {
+        let Backoff { base, cap, .. } = self.follow(Policy::until_acknowledged().wait);
+        self.outage.map_or(base, |outage| (base + (outage.confirmed - outage.since)).min(cap))
+    }
+
+    /// Returns the time from a response that does not end a delivery to its next attempt.
+    pub(crate) fn delivery_pause(&self, attempts: u32) -> Duration {
         let Backoff { base, cap, .. } = self.follow(Policy::until_acknowledged().wait);
         (base * (1 << attempts.saturating_sub(1).min(8))).min(cap)
     }

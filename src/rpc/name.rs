@@ -4,7 +4,7 @@
 //! The last number says that all calls below 17 - 3 have ended. Further numbers are exceptions to that. A delivery has a `d`
 //! in place of the `c`.
 //!
-//! A leading zero is a mark: `d5.17.02.03` is [patient](AttemptName::is_patient), and [follows](AttemptName::follows)
+//! A leading zero is a mark: `d5.17.02.03` is a [further](AttemptName::is_further) attempt, and [follows](AttemptName::follows)
 //! delivery 16. A receiver of version 0.3.0 ignores these zeros, whereas a further field would reach its handler.
 
 use std::collections::VecDeque;
@@ -42,8 +42,9 @@ pub(crate) struct AttemptName {
     pub(crate) floor: u64,
     /// In ascending order.
     pub(crate) exceptions: Vec<u64>,
-    /// Whether the sender goes on after the response "running", and for a delivery after error 10 or 12. A first attempt omits this.
-    pub(crate) is_patient: bool,
+    /// Whether this is no first attempt, and its sender goes on after the responses "running" and "held". A delivery then
+    /// also goes on after error 10 or 12. A sender of version 0.3.0 does neither.
+    pub(crate) is_further: bool,
     /// Whether the delivery has to wait until the one before it has started.
     pub(crate) follows: bool,
 }
@@ -51,7 +52,7 @@ pub(crate) struct AttemptName {
 impl AttemptName {
     /// A name without exceptions and marks.
     pub(crate) const fn new(call: CallName, attempt: u64, floor: u64) -> Self {
-        Self { call, attempt, floor, exceptions: Vec::new(), is_patient: false, follows: false }
+        Self { call, attempt, floor, exceptions: Vec::new(), is_further: false, follows: false }
     }
 
     /// Appends the field with the name to an unfinished message.
@@ -73,7 +74,7 @@ impl AttemptName {
             number.write_json(out);
         };
         write(self.call.number, false);
-        write(self.attempt, self.is_patient);
+        write(self.attempt, self.is_further);
         write(self.call.number - self.floor, self.follows);
         self.exceptions.iter().for_each(|&number| write(number, false));
     }
@@ -84,7 +85,7 @@ impl AttemptName {
         let kind = *text.get(at).filter(|kind| matches!(kind, b'c' | b'd'))?;
         let start = next_number(text, &mut at, kind)?;
         let number = next_number(text, &mut at, b'.')?;
-        let is_patient = has_mark(text, at);
+        let is_further = has_mark(text, at);
         let attempt = next_number(text, &mut at, b'.')?;
         let follows = has_mark(text, at) && number > 0;
         let floor = number.checked_sub(next_number(text, &mut at, b'.')?)?;
@@ -94,7 +95,7 @@ impl AttemptName {
             exceptions.push(next.filter(|&next| next < floor && exceptions.last() < Some(&next))?);
         }
         let call = CallName { series: Series { start, is_delivery: kind == b'd' }, number };
-        Some(Self { call, attempt, floor, exceptions, is_patient, follows })
+        Some(Self { call, attempt, floor, exceptions, is_further, follows })
     }
 }
 
@@ -107,6 +108,8 @@ pub(crate) enum Scope {
     All,
     /// The response is no result: the handler still runs.
     Running,
+    /// The response is no result: the delivery waits for its predecessor.
+    Held,
 }
 
 impl Scope {
@@ -115,6 +118,7 @@ impl Scope {
             Self::Stored => "stored",
             Self::All => "all",
             Self::Running => "running",
+            Self::Held => "held",
         }
     }
 
@@ -122,7 +126,9 @@ impl Scope {
     pub(crate) fn of(response: &Body<'_>) -> Option<Self> {
         let (range, _) = response.has_call_name().then(|| response.call_name())??;
         let name = &response.lines()[range];
-        [Self::Stored, Self::All, Self::Running].into_iter().find(|scope| scope.name().as_bytes() == name)
+        [Self::Stored, Self::All, Self::Running, Self::Held]
+            .into_iter()
+            .find(|scope| scope.name().as_bytes() == name)
     }
 
     /// Appends the field with the scope to an unfinished response.
@@ -217,7 +223,7 @@ impl OpenCalls {
         let (lowest, open) = (self.numbers[0].0, self.count as u64);
         let lists = call.number - lowest > ENDED_KEPT + 4 * open
             && call.number.is_multiple_of(open.next_power_of_two().max(ENDED_KEPT));
-        let mut name = AttemptName { is_patient: attempt > 0, ..AttemptName::new(call, attempt, lowest) };
+        let mut name = AttemptName { is_further: attempt > 0, ..AttemptName::new(call, attempt, lowest) };
         if lists {
             let lower = self.numbers.iter().filter(|&&(number, is_open)| is_open && number < call.number);
             (name.floor, name.exceptions) = (call.number, lower.map(|entry| entry.0).collect());

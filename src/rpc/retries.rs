@@ -12,7 +12,7 @@ use crate::wire::error::{ErrorCode, RpcError};
 const RETRIES_KEPT: usize = 10_000;
 
 /// The same for a call whose timeouts follow the round trip, so that a response has few attempts after it.
-const RETRIES_KEPT_IF_FOLLOWING: usize = 64;
+pub(crate) const RETRIES_KEPT_IF_FOLLOWING: usize = 64;
 
 /// The state that a call needs only for retries. Each call sets the first three fields, so they are neighbours (`repr`).
 #[derive(Debug, Default)]
@@ -29,8 +29,10 @@ pub(crate) struct Retries {
     pub(crate) delay: Duration,
     /// The peer's error for the current attempt, if it allows a retry.
     pub(crate) refusal: Option<RpcError>,
-    /// Whether the next attempt waits for an unresponsive peer, so that the timer is the deadline of the call.
+    /// Whether the next attempt waits for a peer that is down, so that the timer is the deadline of the call.
     pub(crate) is_held: bool,
+    /// The `msg_id` of the last attempt that got the response "running".
+    pub(crate) running: Option<u64>,
     /// The newest attempts after the first one, the oldest first.
     newest: VecDeque<Attempt>,
     /// Number of all attempts after the first one.

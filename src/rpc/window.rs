@@ -1,7 +1,7 @@
 //! The limit for the deliveries that are in flight to a peer.
 //!
 //! The window doubles with each round trip, until responses take much longer than the fastest one. That shows a queue in
-//! the link, which would delay all other calls. It shrinks at a timeout.
+//! the link, which would delay all other calls. It shrinks with each retry that times out.
 
 use crate::time::Duration;
 
@@ -42,14 +42,14 @@ impl Window {
         // The smallest window causes no queue, so the link itself has become slower.
         self.fastest = if self.size == SIZE_MIN { took } else { self.fastest.min(took) };
         if took - self.fastest > QUEUE_MAX {
-            self.size = self.size.saturating_sub(cost / 2).max(SIZE_MIN);
+            self.shrink(cost);
         } else if 2 * load >= self.size {
             self.size = (self.size + cost).min(SIZE_MAX);
         }
     }
 
-    /// Halves the window. If no response has followed the last timeout, it starts anew.
-    pub(super) fn record_timeout(&mut self, is_repeated: bool) {
-        self.size = if is_repeated { SIZE_MIN } else { (self.size / 2).max(SIZE_MIN) };
+    /// Records messages with this cost that were lost or have queued up.
+    pub(super) fn shrink(&mut self, cost: usize) {
+        self.size = self.size.saturating_sub(cost / 2).max(SIZE_MIN);
     }
 }

@@ -126,3 +126,15 @@ fn a_call_that_is_cancelled_after_a_retry_counts_as_failed() {
         assert_eq!(is_closed(&mut cluster), stays_closed);
     }
 }
+
+#[test]
+fn calls_that_time_out_while_their_handlers_run_leave_it_closed() {
+    let handler = handler_fn(|_, cx| Ok(cx.call("n2", "acquire").exactly_once().then(|_, _, _| {})?));
+    let breaker = BreakerConfig { failures: 1, ..BreakerConfig::default() };
+    let mut cluster = n1(handler, Config { breaker: Some(breaker), ..Config::default() });
+    request(&mut cluster, "call");
+    while let Some(retry) = cluster.next(Duration::from_millis(1100)) {
+        cluster.reply(&retry, json!({"type": "running", "$once": "running"}));
+    }
+    assert!(is_closed(&mut cluster));
+}

@@ -156,6 +156,48 @@ fn a_running_handler_takes_no_place_in_the_window() {
 }
 
 #[test]
+fn waiting_handlers_that_never_respond_hold_up_no_later_delivery() {
+    // Version 0.3.0 sends no response while a handler waits. The first attempt of the last delivery is dropped.
+    for (count, has_other_responses) in [(2, false), (200, true)] {
+        let mut cluster = start();
+        deliver(&mut cluster, count, 0);
+        let mut attempts = 0;
+        for _ in 0..600 {
+            attempts += ids(&cluster.take()).into_iter().filter(|&id| id == count - 1).count();
+            if has_other_responses {
+                cluster.receive("n2", json!({"type": "ok", "in_reply_to": 0}));
+            }
+            cluster.pass_ms(100);
+        }
+        assert!(attempts > 1, "{count}: {attempts}");
+    }
+}
+
+#[test]
+fn the_response_to_a_first_attempt_counts_however_late_it_is() {
+    let mut cluster = start();
+    deliver(&mut cluster, 1, 0);
+    let first = cluster.take().remove(0);
+    assert!(cluster.sent_in_ms(200_000).len() > 100);
+    cluster.reply(&first, json!({"type": "ok"}));
+    assert_eq!(cluster.node::<Sender>("n1").pending_calls(), 0);
+}
+
+#[test]
+fn a_lossy_link_keeps_its_window() {
+    for (loss, seconds) in [("loss 0.01", 5), ("loss 0.2", 15)] {
+        let mut cluster = TestCluster::of(["n1", "n2"]);
+        cluster.start("n1", Sender::default());
+        cluster.start("n2", messenger::handler_fn(|_, _| Ok(())));
+        cluster.begin(loss);
+        cluster.begin("slow 50ms");
+        deliver(&mut cluster, 2000, 0);
+        cluster.pass(Duration::from_secs(seconds));
+        assert_eq!(cluster.node::<Sender>("n1").pending_calls(), 0, "{loss}");
+    }
+}
+
+#[test]
 fn a_kept_delivery_counts_and_is_offered_at_each_start_until_it_is_handled() {
     let config = Config { max_deliveries: 2, ..Config::default() };
     let mut cluster = n1(Sender { keeps: true, ..Sender::default() }, config);

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use fastrand::Rng;
 use messenger::rpc::breaker::BreakerConfig;
 use messenger::workbench::TestCluster;
-use messenger::{Config, Context, Duration, Handler, Policy, Request, Result, RpcError};
+use messenger::{Answer, Config, Context, Duration, Handler, Policy, Request, Result, RpcError};
 use serde_json::json;
 
 /// The type and the id of each request that a handler has accepted.
@@ -31,7 +31,13 @@ impl Handler for Peer {
                 return Err(RpcError::temporarily_unavailable("later"));
             }
             self.handled.borrow_mut().push((request.kind().to_owned(), id));
-            return cx.reply(request, "ok").send();
+            if id % 3 > 0 {
+                return cx.reply(request, "ok").send();
+            }
+            return cx.wait(request, async move |node| {
+                node.sleep(Duration::from_millis(id * 37 % 3000)).await;
+                Ok(Answer::new("ok"))
+            });
         }
         if request.kind() == "delivery" {
             return cx.deliver_with("n2", &body);
@@ -43,9 +49,9 @@ impl Handler for Peer {
 
 /// The percentages of the messages that arrive at n1 and at n2, and their maximum latency in milliseconds.
 #[derive(Clone, Copy)]
-struct Weather([u8; 2], u64);
+struct Network([u8; 2], u64);
 
-fn step(cluster: &mut TestCluster, Weather(percents, latency): Weather, rng: &mut Rng) {
+fn step(cluster: &mut TestCluster, Network(percents, latency): Network, rng: &mut Rng) {
     cluster.pass(Duration::from_millis(20));
     for message in cluster.take() {
         if rng.u8(..100) < percents[usize::from(message.dest == "n2")] {
@@ -68,7 +74,7 @@ fn run(seed: u64) {
     let mut sent = BTreeSet::new();
     for _ in 0..6 {
         let percents = [(); 2].map(|()| [0, 50, 90, 100][rng.usize(..4)]);
-        let (weather, has_heartbeats) = (Weather(percents, [0, 100, 2000][rng.usize(..3)]), rng.bool());
+        let (network, has_heartbeats) = (Network(percents, [0, 100, 2000][rng.usize(..3)]), rng.bool());
         for _ in 0..rng.u32(..200) {
             for _ in 0..[0, 0, 0, 1, 3][rng.usize(..5)] {
                 let (kind, id) = (["delivery", "named", "plain"][rng.usize(..3)], sent.len() as u64);
@@ -84,19 +90,19 @@ fn run(seed: u64) {
                 cluster.wipe("n2");
                 cluster.start("n2", peer(true));
             }
-            step(&mut cluster, weather, &mut rng);
+            step(&mut cluster, network, &mut rng);
         }
     }
 
-    let calm = Weather([100, 100], 10);
+    let healthy = Network([100, 100], 10);
     let missing =
         || sent.difference(&handled.borrow().iter().cloned().collect()).cloned().collect::<Vec<_>>();
-    (0..1250).for_each(|_| step(&mut cluster, calm, &mut rng));
+    (0..1250).for_each(|_| step(&mut cluster, healthy, &mut rng));
     assert!(missing().iter().all(|(_, id)| id % 10 == 7), "seed {seed}: {:?}", missing());
 
     cluster.kill("n2");
     cluster.start("n2", peer(false));
-    (0..600).for_each(|_| step(&mut cluster, calm, &mut rng));
+    (0..600).for_each(|_| step(&mut cluster, healthy, &mut rng));
     assert_eq!((missing(), cluster.node::<Peer>("n1").pending_calls()), (Vec::new(), 0), "seed {seed}");
 
     // A receiver without a folder can handle a delivery again.

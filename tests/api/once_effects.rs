@@ -18,6 +18,7 @@ struct Receiver {
     runs: Vec<String>,
     is_changed: bool,
     panics_at_turn_end: bool,
+    spawns_at_turn_end: bool,
     deferred: Vec<Deferred>,
 }
 
@@ -56,6 +57,7 @@ impl Handler for Receiver {
             }
             "panic at the turn's end" => self.panics_at_turn_end = true,
             "turn's end" => self.is_changed = true,
+            "task of the turn's end" => self.spawns_at_turn_end = true,
             "message" => cx.message("n3", "note").send()?,
             "callback" => cx.call("lin-kv", "read").then(|_, _, _| {})?,
             _ => {}
@@ -78,6 +80,9 @@ impl Handler for Receiver {
 
     fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
         assert!(!self.panics_at_turn_end, "a bug");
+        if mem::take(&mut self.spawns_at_turn_end) {
+            cx.spawn(async |node| Ok(node.call("lin-kv", "write").await.map(drop)?)).unwrap();
+        }
         if mem::take(&mut self.is_changed) {
             cx.snapshot_with(&1).unwrap();
         }
@@ -118,6 +123,7 @@ fn after_a_kill_only_a_handler_without_an_effect_of_its_own_runs_again() {
         ("message", [false, false]),
         ("call", [false, false]),
         ("turn's end", [false, false]),
+        ("task of the turn's end", [false, false]),
     ];
     for (kind, expected) in cases {
         for (has_record, runs_again) in [false, true].into_iter().zip(expected) {
@@ -232,7 +238,7 @@ fn a_response_by_reply_for_is_stored() {
 }
 
 #[test]
-fn only_a_patient_attempt_gets_the_response_running() {
+fn only_a_marked_attempt_gets_the_response_running() {
     let mut cluster = start();
     let responses = ["c7.0.0.0", "c7.0.1.0", "c7.0.02.0"].map(|name| attempt(&mut cluster, "sleep", name));
     assert_eq!(

@@ -22,7 +22,7 @@ impl<H> Context<'_, H> {
         }
         let releases = core.update_link(peer, |link, now| match body.in_reply_to {
             Some(_) => link.record_response(has_refusal(body), now),
-            None => link.record_life(now),
+            None => link.record_message(now),
         });
         if releases {
             // The response can end a held call, so the attempts leave after it is handled.
@@ -48,7 +48,7 @@ impl Core {
         self.update_link(peer, |link, now| link.record_waiting(now, start));
     }
 
-    /// Records the time from an attempt to its response. Returns `false` if that only says that the handler runs.
+    /// Records the time from an attempt to its response. Returns `false` for the response "running".
     #[inline(always)]
     pub(super) fn record_round_trip(&mut self, peer: PeerId, took: Duration, body: &Body<'_>) -> bool {
         self.writer.metrics.calls.record_round_trip(peer.index(), took);

@@ -45,10 +45,10 @@ impl<H> Context<'_, H> {
     fn run_link(&mut self, peer: PeerId) {
         let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
         core.peers[peer.index()].timer = None;
-        let first_lost = core.expire_deliveries(peer);
+        let timeouts = core.expire_deliveries(peer);
         let (released, next) = core.update_link(peer, |link, now| {
-            if let Some(sent) = first_lost {
-                link.record_lost_deliveries(now, sent);
+            if let Some(timeouts) = timeouts {
+                link.record_timeouts(timeouts, now);
             }
             (link.release(now, |&held| calls.get_mut(held).is_some()), link.next_release(now))
         });

@@ -11,6 +11,7 @@ use crate::wire::out::OutBuffer;
 /// The fields of the responses that no handler has written.
 pub(super) const ACKNOWLEDGEMENT: &str = r#""type":"delivered""#;
 const RUNNING: &str = r#""type":"running""#;
+const HELD: &str = r#""type":"held""#;
 const ENDED: &str = r#""type":"error","code":0,"text":"the sender has ended this call""#;
 const DROPPED: &str = r#""type":"error","code":0,"text":"the response to this call is no longer stored""#;
 
@@ -100,10 +101,13 @@ impl Core {
                 return Named::New(run, fields());
             }
             Admission::Hold => {
-                calls.hold(name, fields());
-                return Named::Seen(run);
+                let is_further = name.is_further;
+                if !(calls.hold(name, fields()) && is_further) {
+                    return Named::Seen(run);
+                }
+                (HELD.into(), Some(Scope::Held))
             }
-            Admission::Running if !name.is_patient => {
+            Admission::Running if !name.is_further => {
                 writer.counters.duplicates_dropped += 1;
                 return Named::Seen(run);
             }
@@ -144,7 +148,7 @@ impl Core {
             State::Awaited | State::Panicked => {}
             // No such result ends a delivery, and a restart of its sender counts its attempts anew.
             State::Repeatable if is_delivery || name.attempt > entry.attempt => {}
-            State::Finished if is_delivery && name.is_patient && entry.is_unreadable() => {}
+            State::Finished if is_delivery && name.is_further && entry.is_unreadable() => {}
             State::Running | State::Unanswered => return Admission::Running,
             State::Repeatable | State::Finished => return Admission::Stored,
         }

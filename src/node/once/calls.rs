@@ -40,6 +40,11 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    /// Whether the response is a definite error.
+    pub(super) fn is_refusal(&self) -> bool {
+        self.state != State::Running && self.code.is_some_and(ErrorCode::is_definite)
+    }
+
     /// Whether the handler could not read the request.
     pub(super) fn is_unreadable(&self) -> bool {
         self.state == State::Finished && self.code.is_some_and(ErrorCode::is_unreadable)
@@ -85,13 +90,15 @@ impl Calls {
         }
     }
 
-    /// Holds an attempt, up to the largest window of a sender.
-    pub(super) fn hold(&mut self, name: AttemptName, body: OwnedBody) {
+    /// Holds an attempt. Returns `false` beyond the largest window of a sender.
+    pub(super) fn hold(&mut self, name: AttemptName, body: OwnedBody) -> bool {
         self.take_held(name.call.number);
-        if self.held_cost < SIZE_MAX {
+        let has_room = self.held_cost < SIZE_MAX;
+        if has_room {
             self.held_cost += cost(body.len());
             self.held.insert(name.call.number, (name, body));
         }
+        has_room
     }
 
     #[inline]

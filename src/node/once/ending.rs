@@ -26,8 +26,8 @@ impl Core {
             writer.end(out, msg_id.as_str().as_bytes());
         } else {
             writer.handled = None;
-            writer.received.finish(run, State::Unanswered, None, msg_id.as_str().as_bytes());
-            writer.received.expect_response(run);
+            writer.received.finish(run, State::Unanswered, None, &[]);
+            writer.received.expect_response(run, writer.effects.current);
             writer.note_end(writer.effects.current, run);
         }
     }
@@ -65,10 +65,10 @@ impl MessageWriter {
         else {
             return;
         };
-        match self.received.find_unanswered(peer, msg_id, self.handled) {
-            Some(run) if Some(run) == self.handled => self.store_direct_response(None, out),
-            Some(run) => self.store_response(run, self.effects.current, None, out),
-            None => {}
+        let handled = self.handled.map(|run| (run, self.effects.current));
+        if let Some((run, origin)) = self.received.find_unanswered(peer, msg_id, handled) {
+            self.handled.take_if(|handled| *handled == run);
+            self.store_response(run, origin, None, out);
         }
     }
 
@@ -85,12 +85,12 @@ impl MessageWriter {
             let is_unavailable = first_code == ErrorCode::TEMPORARILY_UNAVAILABLE;
             let is_passed_on = error.is_some_and(RpcError::is_inherited);
             let may_repeat = is_unavailable || (is_passed_on && !first_code.is_definite());
-            let is_retried = first_code.is_unreadable() && self.received.is_delivery(run);
+            let is_unreadable = first_code.is_unreadable() && self.received.is_delivery(run);
             let has_effect = self.has_effect(origin, error);
 
             if may_repeat && !(is_passed_on && has_effect) {
                 state = State::Repeatable;
-            } else if (is_unavailable || is_retried) && has_effect {
+            } else if (is_unavailable || is_unreadable) && has_effect {
                 let first = error.cloned().unwrap_or_else(|| RpcError::new(first_code, "no text"));
                 line.truncate(start);
                 write_error(&after_effect(&first), line);
@@ -105,7 +105,7 @@ impl MessageWriter {
         }
     }
 
-    /// Returns what the stored response of a call promises. A success needs no promise.
+    /// Returns the scope of the stored response of a call. Only an error has one.
     pub(super) fn scope(&self, run: Run) -> Option<Scope> {
         let entry = self.received.all[run.series].entries.get(run.number)?;
         let code = entry.code?;

@@ -14,10 +14,10 @@ pub(super) enum State {
     Awaited,
     /// In the log, the handler has also had an effect.
     Running,
-    /// The handler has returned without a response. The entry has the `msg_id` of its request in place of one.
+    /// The handler has returned without a response.
     Unanswered,
     Finished,
-    /// The response is an error that stands for the attempts up to that of the entry. A later one runs again.
+    /// The response is an error that stands for the attempts up to the entry's attempt. A later one runs again.
     Repeatable,
     /// The node has halted at a panic of the handler. Earlier deliveries of that turn are lost, so this one waits for them.
     Panicked,
@@ -30,7 +30,7 @@ pub(super) enum Change {
     Entry(State),
     /// The received calls below the number have ended, unless they have an entry.
     Floor,
-    /// The received calls from the floor up to the number have run, and have no entries.
+    /// The received calls from the floor to the number have run, and have no entries.
     Dropped,
     /// The outbox has a new delivery.
     Delivery,
@@ -96,9 +96,4 @@ pub(super) fn parse(record: &[u8]) -> Option<(Change, AttemptName, String, &[u8]
     let &(change, _) = WORDS.iter().find(|(_, known)| known.as_bytes() == word)?;
     let name = parts.next()?;
     Some((change, AttemptName::parse(name, 0..name.len())?, parse_record(parts.next()?).ok()?, &fields[1..]))
-}
-
-/// Returns the `msg_id` in the record of an [unanswered](State::Unanswered) call. Version 4 of the log has none.
-pub(super) fn parse_msg_id(fields: &[u8]) -> Option<u64> {
-    str::from_utf8(fields).ok()?.parse().ok()
 }

@@ -1,24 +1,23 @@
 //! The deliveries to one peer, and the choice of the next attempt.
 //!
-//! A delivery is in one place: unsent, in flight, `due` after a timeout, or `paused` after a response that does not end it.
-//! None has a timer.
-//!
-//! The receiver restores the order of a series: an attempt [says](AttemptName::follows) whether it has to wait for its
-//! predecessor. A series begins when all deliveries of the earlier ones have started.
+//! A delivery has a [`Place`], and no timer. The receiver restores the order of a series, because an attempt
+//! [has a mark](AttemptName::follows) if it has to wait for its predecessor. A series begins when all deliveries of the
+//! earlier ones have started.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::node::call::outcome::CallError;
 use crate::node::executor::oneshot::Sender;
-use crate::rpc::link::Link;
+use crate::rpc::link::{Link, Timeouts};
 use crate::rpc::name::{AttemptName, CallName, OpenCalls, Series};
+use crate::rpc::retries::RETRIES_KEPT_IF_FOLLOWING;
 use crate::rpc::window::cost;
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 
-/// A response to an attempt is accepted for this time. A later attempt gets the stored response.
-const ATTEMPT_LASTS: Duration = Duration::from_secs(60);
+/// Of this many attempts, one prefers an unsent delivery. The waiting handlers of all retries can depend on it.
+const UNSENT_TURN: u64 = 4;
 
-/// The place of a delivery in its queue: the index of its series, and its number.
+/// The position of a delivery in its queue: the index of its series, and its number.
 pub(super) type Key = (usize, u64);
 
 #[derive(Default)]
@@ -32,22 +31,21 @@ pub(super) struct Queue {
     pub(super) kept: BTreeMap<Key, (Box<[u8]>, CallError)>,
     /// This process has sent no delivery from here on.
     unsent: Key,
-    due: BTreeSet<Key>,
-    /// Some of these have ended.
-    paused: BTreeSet<(Instant, Key)>,
-    /// The first delivery that the receiver cannot read. All later ones wait.
-    unreadable: Option<Key>,
+    /// The deliveries that need a retry, by its earliest time.
+    due: BTreeSet<(Instant, Key)>,
+    /// The first delivery that the receiver cannot read, and the later ones that have become due behind it.
+    unreadable: Option<(Key, Vec<Key>)>,
     /// The attempts that take a place in the window, by their `msg_id`.
     in_flight: BTreeMap<u64, Attempt>,
     /// The sum of their costs.
     pub(super) load: usize,
     /// The other attempts that can still get a response.
-    overdue: BTreeMap<u64, Attempt>,
+    late: BTreeMap<u64, Attempt>,
     /// When the oldest attempt in flight last got its response. Those behind it can be waiting in a slow link.
     progress: Instant,
     /// Number of attempts.
     sent: u64,
-    /// The `msg_id` of the last attempt that has followed a timeout.
+    /// The `msg_id` of the last retry that can release held deliveries.
     last_retry: u64,
     /// The earliest time of the next line in the log about an unreadable delivery.
     pub(super) next_warning: Instant,
@@ -62,6 +60,18 @@ pub(super) struct Delivery {
     /// Number of attempts without a definite error.
     pub(super) unrefused: u32,
     step: Step,
+    place: Place,
+    /// The `msg_id`s of its first late attempt, and of the newest ones.
+    late: Vec<u64>,
+}
+
+#[derive(Clone, Copy)]
+enum Place {
+    /// It is unsent, or behind an unreadable delivery.
+    Queued,
+    /// The attempt with this `msg_id` is in the window.
+    InFlight(u64),
+    Due(Instant),
 }
 
 /// What the last response has shown of a delivery that goes on.
@@ -69,6 +79,8 @@ pub(super) struct Delivery {
 pub(super) enum Step {
     /// There is no response, or the receiver cannot read the request.
     Unstarted,
+    /// The receiver has the request, which waits for its predecessor.
+    Held,
     Running,
     /// The handler has returned an error, and runs again.
     Refused,
@@ -79,16 +91,8 @@ pub(super) struct Attempt {
     pub(super) key: Key,
     pub(super) sent: Instant,
     pub(super) cost: usize,
-    /// Whether the receiver can hold it.
-    follows: bool,
-}
-
-/// Where an attempt comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
-    Due,
-    Unsent,
-    Paused,
+    /// Whether the receiver can hold it without a response.
+    may_be_held: bool,
 }
 
 impl Queue {
@@ -117,163 +121,176 @@ impl Queue {
         (name, self.waiting.entry(key).or_insert(Delivery::new(fields, now, 0)))
     }
 
-    /// Adds a delivery of an earlier start.
-    pub(super) fn recover(&mut self, key: Key, fields: &[u8]) {
-        self.waiting.insert(key, Delivery::new(fields, Instant::START, 1));
+    /// Takes the delivery for the next attempt.
+    pub(super) fn take_next(&mut self, now: Instant) -> Option<Key> {
+        let unsent = self.sent.is_multiple_of(UNSENT_TURN).then(|| self.take_unsent()).flatten();
+        unsent.or_else(|| self.take_due(now)).or_else(|| self.take_unsent())
     }
 
-    /// The sources of the next attempt, in their order. They take turns, so that neither starves.
-    pub(super) const fn sources(&self) -> &'static [Source] {
-        if self.sent.is_multiple_of(2) {
-            &[Source::Due, Source::Unsent, Source::Paused]
-        } else {
-            &[Source::Paused, Source::Due, Source::Unsent]
+    pub(super) fn take_unsent(&mut self) -> Option<Key> {
+        let (&key, _) = self.waiting.range(self.unsent..).next().filter(|_| self.unreadable.is_none())?;
+        let mut earlier = self.waiting.range(..key).rev().map(|(_, delivery)| delivery.step);
+        if key.0 != self.unsent.0 && earlier.any(|step| matches!(step, Step::Unstarted | Step::Held)) {
+            return None;
+        }
+        self.unsent = (key.0, key.1 + 1);
+        self.series[key.0].1.open(key.1);
+        Some(key)
+    }
+
+    pub(super) fn take_due(&mut self, now: Instant) -> Option<Key> {
+        loop {
+            self.next_due().filter(|&due| due <= now)?;
+            let (_, key) = self.due.pop_first()?;
+            self.waiting.get_mut(&key)?.place = Place::Queued;
+            match &mut self.unreadable {
+                Some((first, behind)) if *first < key => behind.push(key),
+                _ => return Some(key),
+            }
         }
     }
 
-    /// Starts an attempt from the first of these sources that has one. Returns its name and its delivery.
-    pub(super) fn start_attempt(
-        &mut self,
-        sources: &[Source],
-        msg_id: u64,
-        now: Instant,
-    ) -> Option<(AttemptName, &Delivery)> {
-        let (key, source) = sources.iter().find_map(|&source| Some((self.take(source, now)?, source)))?;
-        if source == Source::Due {
-            self.last_retry = msg_id;
-        }
+    /// The earliest time of a retry.
+    pub(super) fn next_due(&self) -> Option<Instant> {
+        self.due.first().map(|&(due, _)| due)
+    }
+
+    /// Starts an attempt of a delivery that was taken. Returns its name and its fields.
+    pub(super) fn start_attempt(&mut self, key: Key, msg_id: u64, now: Instant) -> (AttemptName, &[u8]) {
         let predecessor = key.1.checked_sub(1).and_then(|number| self.waiting.get(&(key.0, number)));
         let follows = predecessor.is_some_and(|predecessor| predecessor.step != Step::Refused);
-
         let call = self.name(key);
         let delivery = self.waiting.get_mut(&key).expect("it has not ended");
         let name = AttemptName { follows, ..self.series[key.0].1.name(call, delivery.attempts.into()) };
+
+        if !delivery.late.is_empty() && delivery.step == Step::Unstarted {
+            self.last_retry = msg_id;
+        }
         delivery.attempts = delivery.attempts.saturating_add(1);
         delivery.unrefused = delivery.unrefused.saturating_add(1);
+        delivery.place = Place::InFlight(msg_id);
 
-        let attempt = Attempt { key, sent: now, cost: cost(delivery.fields.len()), follows };
-        self.in_flight.insert(msg_id, attempt);
-        self.load += attempt.cost;
+        let cost = cost(delivery.fields.len());
+        self.in_flight
+            .insert(msg_id, Attempt { key, sent: now, cost, may_be_held: follows && !name.is_further });
+        self.load += cost;
         self.sent += 1;
-        Some((name, delivery))
+        (name, &delivery.fields)
     }
 
-    fn take(&mut self, source: Source, now: Instant) -> Option<Key> {
-        let unreadable = self.unreadable;
-        let may_leave = |key: &Key| unreadable.is_none_or(|unreadable| *key <= unreadable);
-        match source {
-            Source::Due => self.due.first().copied().filter(may_leave).and_then(|_| self.due.pop_first()),
-            Source::Unsent => {
-                let key = self.waiting.range(self.unsent..).next().map(|(&key, _)| key).filter(may_leave)?;
-                let mut earlier = self.waiting.range(..key).rev().map(|(_, delivery)| delivery.step);
-                if key.0 != self.unsent.0 && earlier.any(|step| step == Step::Unstarted) {
-                    return None;
-                }
-                self.unsent = (key.0, key.1 + 1);
-                self.series[key.0].1.open(key.1);
-                Some(key)
-            }
-            Source::Paused => loop {
-                self.paused.first().filter(|(until, _)| *until <= now)?;
-                let (_, key) = self.paused.pop_first()?;
-                match self.waiting.contains_key(&key) {
-                    true if may_leave(&key) => return Some(key),
-                    true => _ = self.due.insert(key),
-                    false => {}
-                }
-            },
-        }
-    }
-
-    /// Takes the attempt that has got a response, and frees its place in the window.
+    /// Returns the attempt that has got a response.
     pub(super) fn take_attempt(&mut self, msg_id: u64, now: Instant) -> Option<Attempt> {
         if self.in_flight.first_key_value().is_some_and(|(&oldest, _)| oldest == msg_id) {
             self.progress = now;
         }
-        self.leave_window(msg_id).or_else(|| self.overdue.remove(&msg_id))
+        self.in_flight.get(&msg_id).copied().or_else(|| self.late.remove(&msg_id))
     }
 
-    /// Whether the time to a response is a round trip. It is none if the attempt has waited for a retry, or for its handler.
+    /// Whether the time to a result is a round trip, without a wait for a retry or for the handler.
     pub(super) fn measures_link(&self, msg_id: u64, attempt: Attempt) -> bool {
-        let is_running =
-            self.waiting.get(&attempt.key).is_some_and(|delivery| delivery.step == Step::Running);
-        !is_running && (!attempt.follows || msg_id > self.last_retry)
+        !self.waiting[&attempt.key].step.is_at_receiver()
+            && (!attempt.may_be_held || msg_id > self.last_retry)
     }
 
-    /// Handles a response that does not end its delivery. The next attempt follows after a pause.
+    /// Handles a response that does not end its delivery. Unless a newer attempt is in flight, the next one follows a pause.
     pub(super) fn pause(&mut self, msg_id: u64, attempt: Attempt, step: Step, now: Instant, link: &Link) {
         let key = attempt.key;
         let delivery = self.waiting.get_mut(&key).expect("it has not ended");
         delivery.step = step;
-        if self.due.remove(&key) {
-            self.paused.insert((now + link.delivery_timeout(delivery.attempts), key));
+        if !matches!(delivery.place, Place::InFlight(newer) if newer != msg_id) {
+            let due = now + link.delivery_pause(delivery.attempts);
+            self.move_to(key, Place::Due(due));
         }
 
-        self.unreadable = match self.unreadable {
-            first if step == Step::Unstarted => Some(first.map_or(key, |first| first.min(key))),
-            first => first.filter(|&first| first != key),
-        };
-        if step == Step::Running {
-            // It can be a copy of the attempt for which the handler runs.
-            self.overdue.insert(msg_id, attempt);
+        match step {
+            // The result can be a further response to this attempt.
+            Step::Held | Step::Running => self.keep_late(msg_id, attempt),
+            Step::Refused => {}
+            Step::Unstarted => {
+                let (first, _) = self.unreadable.get_or_insert((key, Vec::new()));
+                return *first = key.min(*first);
+            }
         }
+        self.release_behind(key, now);
     }
 
     /// Removes a delivery that has ended.
-    pub(super) fn end(&mut self, key: Key) -> Delivery {
-        self.due.remove(&key);
-        self.unreadable = self.unreadable.filter(|&first| first != key);
+    pub(super) fn end(&mut self, key: Key, now: Instant) -> Delivery {
+        self.move_to(key, Place::Queued);
         self.series[key.0].1.close(key.1);
-        self.waiting.remove(&key).expect("it has not ended")
+        let delivery = self.waiting.remove(&key).expect("it has not ended");
+        for msg_id in &delivery.late {
+            self.late.remove(msg_id);
+        }
+        self.release_behind(key, now);
+        delivery
     }
 
-    /// Handles the timeouts at `now`. Returns their number, and when the first of these attempts was sent.
-    pub(super) fn expire(&mut self, now: Instant, link: &Link) -> Option<(u64, Instant)> {
-        while self.overdue.first_key_value().is_some_and(|(_, oldest)| now - oldest.sent > ATTEMPT_LASTS) {
-            self.overdue.pop_first();
-        }
+    /// Handles the timeouts at `now`.
+    pub(super) fn expire(&mut self, now: Instant, link: &Link) -> Option<Timeouts> {
         self.timeout(link).filter(|&due| due <= now)?;
-
-        let (mut count, first) = (0, self.in_flight.first_key_value()?.1.sent);
+        let mut timeouts =
+            Timeouts { count: 0, first_sent: self.in_flight.first_key_value()?.1.sent, lost: 0 };
         while let Some((&msg_id, &attempt)) = self.in_flight.first_key_value()
-            && attempt.sent + self.wait_of(attempt, link) <= now
+            && attempt.sent + link.delivery_timeout() <= now
         {
-            self.leave_window(msg_id);
-            self.overdue.insert(msg_id, attempt);
-            count += 1;
+            self.move_to(attempt.key, Place::Due(now));
+            self.keep_late(msg_id, attempt);
+            timeouts.count += 1;
+            timeouts.lost += if attempt.may_be_held { 0 } else { attempt.cost };
         }
-        Some((count, first))
+        Some(timeouts)
     }
 
     /// When the oldest attempt in flight times out.
     pub(super) fn timeout(&self, link: &Link) -> Option<Instant> {
-        let (_, &oldest) = self.in_flight.first_key_value()?;
-        Some(oldest.sent.max(self.progress) + self.wait_of(oldest, link))
+        let (_, oldest) = self.in_flight.first_key_value()?;
+        Some(oldest.sent.max(self.progress) + link.delivery_timeout())
     }
 
-    /// When the first pause ends.
-    pub(super) fn pause_end(&self) -> Option<Instant> {
-        self.paused.first().map(|&(until, _)| until)
-    }
-
-    fn wait_of(&self, attempt: Attempt, link: &Link) -> Duration {
-        link.delivery_timeout(self.waiting.get(&attempt.key).map_or(1, |delivery| delivery.attempts))
-    }
-
-    /// Removes an attempt in flight. Its delivery becomes due, unless it has ended.
-    fn leave_window(&mut self, msg_id: u64) -> Option<Attempt> {
-        let attempt = self.in_flight.remove(&msg_id)?;
-        self.load -= attempt.cost;
-        if self.waiting.contains_key(&attempt.key) {
-            self.due.insert(attempt.key);
+    fn move_to(&mut self, key: Key, place: Place) {
+        let Some(delivery) = self.waiting.get_mut(&key) else { return };
+        match std::mem::replace(&mut delivery.place, place) {
+            Place::Queued => {}
+            Place::InFlight(msg_id) => {
+                self.load -= self.in_flight.remove(&msg_id).expect("it is in flight").cost;
+            }
+            Place::Due(due) => _ = self.due.remove(&(due, key)),
         }
-        Some(attempt)
+        if let Place::Due(due) = place {
+            self.due.insert((due, key));
+        }
+    }
+
+    fn keep_late(&mut self, msg_id: u64, attempt: Attempt) {
+        let ids = &mut self.waiting.get_mut(&attempt.key).expect("it has not ended").late;
+        if ids.len() > RETRIES_KEPT_IF_FOLLOWING {
+            self.late.remove(&ids.remove(1));
+        }
+        ids.push(msg_id);
+        self.late.insert(msg_id, attempt);
+    }
+
+    /// Lets the deliveries behind this one go on, if it was unreadable.
+    fn release_behind(&mut self, key: Key, now: Instant) {
+        for later in
+            self.unreadable.take_if(|(first, _)| *first == key).into_iter().flat_map(|(_, behind)| behind)
+        {
+            self.move_to(later, Place::Due(now));
+        }
+    }
+}
+
+impl Step {
+    /// Whether the receiver sends a result without a further attempt.
+    pub(super) const fn is_at_receiver(self) -> bool {
+        matches!(self, Self::Held | Self::Running)
     }
 }
 
 impl Delivery {
-    fn new(fields: &[u8], added: Instant, attempts: u32) -> Self {
-        let (fields, step) = (fields.into(), Step::Unstarted);
-        Self { fields, added, receipt: None, attempts, unrefused: attempts, step }
+    pub(super) fn new(fields: &[u8], added: Instant, attempts: u32) -> Self {
+        let (fields, step, place) = (fields.into(), Step::Unstarted, Place::Queued);
+        Self { fields, added, receipt: None, attempts, unrefused: attempts, step, place, late: Vec::new() }
     }
 }

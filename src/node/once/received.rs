@@ -9,6 +9,7 @@ use super::journal::{self, Change, State};
 use crate::json::write::WriteJson as _;
 use crate::label::{Label, WHOLE};
 use crate::node::output::fields::error_code_among;
+use crate::rpc::effects::Origin;
 use crate::rpc::name::{AttemptName, CallName, Series};
 use crate::store::Records;
 use crate::wire::error::ErrorCode;
@@ -16,7 +17,7 @@ use crate::wire::error::ErrorCode;
 /// Maximum bytes of the responses to the earlier starts of a sender. Its calls and its deliveries count separately.
 const EARLIER_RESPONSES_MAX: usize = 1 << 20;
 
-/// The fields of the response to a call that has had an effect before a kill.
+/// The fields of the response to a call that can have had an effect before a kill.
 const INTERRUPTED: &str =
     r#""type":"error","code":0,"text":"the node was restarted while it handled this call""#;
 
@@ -32,8 +33,8 @@ pub(in crate::node) struct Received {
     pub(in crate::node) memory: Memory,
     /// The records for the next commit.
     pub(super) changes: Records,
-    /// The runs that `reply_for` can end, by their sender and `msg_id`. Some of them have ended.
-    unanswered: HashMap<(usize, u64), Run, FixedState>,
+    /// The runs that `reply_for` can end, by their sender and `msg_id`. A run that ends is removed later.
+    unanswered: HashMap<(usize, u64), (Run, Origin), FixedState>,
 }
 
 /// Whether the tables of calls survive a restart.
@@ -142,20 +143,26 @@ impl Received {
     }
 
     /// Records that a handler has returned without a response.
-    pub(super) fn expect_response(&mut self, run: Run) {
+    pub(super) fn expect_response(&mut self, run: Run, origin: Origin) {
         let Self { unanswered, all, .. } = self;
         if unanswered.len() == unanswered.capacity() {
-            unanswered.retain(|_, run| lacks_response(all, *run));
+            unanswered.retain(|_, (run, _)| lacks_response(all, *run));
             unanswered.reserve(unanswered.len());
         }
-        unanswered.insert((all[run.series].sender, run.msg_id), run);
+        unanswered.insert((all[run.series].sender, run.msg_id), (run, origin));
     }
 
     /// Returns the run without a response that has this sender and `msg_id`. `handled` is the run in the handler.
-    pub(super) fn find_unanswered(&self, id: &str, msg_id: u64, handled: Option<Run>) -> Option<Run> {
+    pub(super) fn find_unanswered(
+        &self,
+        id: &str,
+        msg_id: u64,
+        handled: Option<(Run, Origin)>,
+    ) -> Option<(Run, Origin)> {
         let key = (*self.by_name.get(id)?, msg_id);
-        let handled = handled.filter(|run| (self.all[run.series].sender, run.msg_id) == key);
-        handled.or_else(|| self.unanswered.get(&key).copied().filter(|run| lacks_response(&self.all, *run)))
+        let handled = handled.filter(|(run, _)| (self.all[run.series].sender, run.msg_id) == key);
+        handled
+            .or_else(|| self.unanswered.get(&key).copied().filter(|(run, _)| lacks_response(&self.all, *run)))
     }
 
     /// Appends the records of the whole table. A handler that runs counts as one without an effect.
@@ -168,7 +175,7 @@ impl Received {
                 write(calls, sender, number, state, entry.response.bytes(), records);
             }
             for range in &calls.dropped {
-                journal::push(Change::Dropped, sender, &name(range.start, range.end), &[], records);
+                journal::push(Change::Dropped, sender, &name(range.start, range.end - 1), &[], records);
             }
             journal::push(Change::Floor, sender, &name(0, calls.floor), &[], records);
         }
@@ -182,7 +189,7 @@ impl Received {
 
     /// Applies a record of a [`Change::Entry`].
     pub(super) fn recover(&mut self, id: &str, name: &AttemptName, state: State, response: &[u8]) {
-        let (state, response) = if state == State::Running {
+        let (state, response) = if matches!(state, State::Running | State::Unanswered) {
             (State::Finished, INTERRUPTED.as_bytes())
         } else {
             (state, response)
@@ -194,12 +201,6 @@ impl Received {
         let calls = self.recover_series(id, name.call.series);
         calls.advance(name);
         *calls.entries.get_or_default(name.call.number) = entry;
-        if state == State::Unanswered
-            && let Some(msg_id) = journal::parse_msg_id(response)
-            && let Some(series) = self.find(id, name.call.series)
-        {
-            self.expect_response(Run { series, number: name.call.number, msg_id });
-        }
     }
 
     pub(super) fn clear(&mut self) {

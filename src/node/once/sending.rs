@@ -7,7 +7,7 @@ use log::Level;
 use super::failed::FailedDelivery;
 use super::journal::Change;
 use super::outbox::{error_record, save};
-use super::queue::{Key, Queue, Source, Step};
+use super::queue::{Key, Queue, Step};
 use crate::json::text::excerpt;
 use crate::node::call::attempts::remote_error;
 use crate::node::call::outcome::CallError;
@@ -17,12 +17,12 @@ use crate::node::guard::guard;
 use crate::node::handler::Handler;
 use crate::node::output::fields::type_among;
 use crate::rpc::effects::Origin;
-use crate::rpc::link::Probe;
+use crate::rpc::link::{Probe, Timeouts};
 use crate::rpc::name::Scope;
 use crate::rpc::pending::PeerId;
 use crate::rpc::retry::Policy;
 use crate::telemetry::log_failure;
-use crate::time::{Duration, Instant};
+use crate::time::Duration;
 use crate::wire::envelope::{Envelope, OwnedBody};
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -39,24 +39,28 @@ impl<H> Context<'_, H> {
         };
         let now = *now;
 
-        let mut send = |queue: &mut Queue, sources: &[Source]| {
-            let (name, delivery) = queue.start_attempt(sources, writer.next_call_id(), now)?;
-            writer.start_with_members(self.out, id, &type_among(&delivery.fields), &delivery.fields);
+        let mut send = |queue: &mut Queue, key: Key| {
+            let (name, fields) = queue.start_attempt(key, writer.next_call_id(), now);
+            writer.start_with_members(self.out, id, &type_among(fields), fields);
             name.write_field(self.out.line());
             writer.end_not_inlined(self.out, b"");
-            *if name.attempt == 0 { &mut writer.counters.calls } else { &mut writer.counters.retries } += 1;
-            Some(())
+            *if name.is_further { &mut writer.counters.retries } else { &mut writer.counters.calls } += 1;
         };
         let next = if link.is_down(now) {
             if link.passes(Probe::Delivery, now) {
-                send(queue, &[Source::Due, Source::Paused]);
                 // A waiting handler of version 0.3.0 does not respond, and can need a later delivery.
-                send(queue, &[Source::Unsent]);
+                for key in [queue.take_due(now), queue.take_unsent()].into_iter().flatten() {
+                    send(queue, key);
+                }
             }
             link.next_probe(Probe::Delivery)
         } else {
-            while link.window.has_room(queue.load) && send(queue, queue.sources()).is_some() {}
-            queue.pause_end().filter(|_| link.window.has_room(queue.load))
+            while link.window.has_room(queue.load)
+                && let Some(key) = queue.take_next(now)
+            {
+                send(queue, key);
+            }
+            queue.next_due().filter(|_| link.window.has_room(queue.load))
         };
 
         if let Some(due) = next.into_iter().chain(queue.timeout(link)).min() {
@@ -81,7 +85,7 @@ impl<H: Handler> Context<'_, H> {
                 }
                 None if self.core.outbox.queue(&peer).waiting.is_empty() => {}
                 None => {
-                    log::warn!("the deliveries to {peer:?} stay in the log: this cluster has no such node")
+                    log::warn!("the deliveries to {peer:?} stay in the log: this cluster has no such node");
                 }
             }
         }
@@ -101,26 +105,26 @@ impl<H: Handler> Context<'_, H> {
         let took = core.now - attempt.sent;
         core.writer.metrics.calls.record_round_trip(peer.index(), took);
         let link = core.peers[peer.index()].link.as_mut().expect("it has sent the attempt");
-        if queue.measures_link(msg_id, attempt) {
+        let (scope, error) = (Scope::of(body), (body.kind == "error").then(|| remote_error(body)));
+        let step = step_after(error.as_ref().map(|error| error.code), scope);
+        if step.is_some_and(Step::is_at_receiver) || queue.measures_link(msg_id, attempt) {
             link.record_round_trip(took);
             link.window.record_response(attempt.cost, took, load);
         }
 
-        if let Some(delivery) = queue.waiting.get_mut(&attempt.key) {
-            let (scope, error) = (Scope::of(body), (body.kind == "error").then(|| remote_error(body)));
-            if let Some(error) = &error {
-                core.writer.metrics.calls.failures(peer.index()).errors += 1;
-                delivery.unrefused = delivery.unrefused.saturating_sub(error.code.is_definite().into());
-            }
-            match step_after(error.as_ref().map(|error| error.code), scope) {
-                Some(step) => {
-                    queue.pause(msg_id, attempt, step, core.now, link);
-                    if let Some(error) = error.filter(|_| step == Step::Unstarted) {
-                        core.warn_of_unreadable(&reply.src, attempt.key, &error);
-                    }
+        if let Some(error) = &error {
+            core.writer.metrics.calls.failures(peer.index()).errors += 1;
+            let delivery = queue.waiting.get_mut(&attempt.key).expect("it has an attempt");
+            delivery.unrefused = delivery.unrefused.saturating_sub(error.code.is_definite().into());
+        }
+        match step {
+            Some(step) => {
+                queue.pause(msg_id, attempt, step, core.now, link);
+                if let Some(error) = error.filter(|_| step == Step::Unstarted) {
+                    core.warn_of_unreadable(&reply.src, attempt.key, &error);
                 }
-                None => self.end_delivery(handler, &reply.src, attempt.key, error, scope),
             }
+            None => self.end_delivery(handler, &reply.src, attempt.key, error, scope),
         }
         self.send_deliveries(peer);
         Some(())
@@ -135,7 +139,7 @@ impl<H: Handler> Context<'_, H> {
         scope: Option<Scope>,
     ) {
         let outbox = &mut self.core.outbox;
-        let (name, delivery) = (outbox.queue(peer).name(key), outbox.queue(peer).end(key));
+        let (name, delivery) = (outbox.queue(peer).name(key), outbox.queue(peer).end(key, self.core.now));
         let attempts = delivery.attempts;
         let error = error.map(|error| {
             if error.code.is_definite() && scope != Some(Scope::All) && delivery.unrefused > 0 {
@@ -172,12 +176,12 @@ impl<H: Handler> Context<'_, H> {
 }
 
 impl Core {
-    /// Handles the timeouts of the deliveries to a peer. Returns when the first of these attempts was sent.
-    pub(in crate::node) fn expire_deliveries(&mut self, peer: PeerId) -> Option<Instant> {
+    /// Handles the timeouts of the deliveries to a peer.
+    pub(in crate::node) fn expire_deliveries(&mut self, peer: PeerId) -> Option<Timeouts> {
         let Peer { id, link, .. } = &mut self.peers[peer.index()];
-        let (count, sent) = self.outbox.queues.get_mut(&**id)?.expire(self.now, link.as_ref()?)?;
-        self.writer.metrics.calls.failures(peer.index()).timeouts += count;
-        Some(sent)
+        let timeouts = self.outbox.queues.get_mut(&**id)?.expire(self.now, link.as_ref()?)?;
+        self.writer.metrics.calls.failures(peer.index()).timeouts += timeouts.count;
+        Some(timeouts)
     }
 
     fn warn_of_unreadable(&mut self, peer: &str, key: Key, error: &RpcError) {
@@ -197,6 +201,7 @@ impl Core {
 /// Returns how a delivery goes on after a response with this code and scope, or `None` if it ends.
 fn step_after(code: Option<ErrorCode>, scope: Option<Scope>) -> Option<Step> {
     match code {
+        None if scope == Some(Scope::Held) => Some(Step::Held),
         None => (scope == Some(Scope::Running)).then_some(Step::Running),
         Some(code) if code.is_unreadable() => Some(Step::Unstarted),
         Some(code) => {

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
 
+use super::calls::Entry;
 use super::journal::State;
 use super::received::{Memory, Run};
 use crate::node::core::Core;
@@ -50,7 +51,7 @@ impl MessageWriter {
     #[cold]
     pub(in crate::node) fn defer_named(&mut self, origin: Origin) {
         let Some(run) = self.handled.take() else { return };
-        self.received.expect_response(run);
+        self.received.expect_response(run, origin);
         self.waiting.deferred.insert(origin, Handler { run, has_used_state: false, saved: State::Awaited });
         self.effects.is_watched = true;
         self.effects.note_activity(origin);
@@ -84,7 +85,8 @@ impl MessageWriter {
         }
     }
 
-    /// Counts the effects of `on_turn_end` for each handler that has run in its step. `ran` is their end in the activity.
+    /// Counts the effects of `on_turn_end` for each handler that has run in its step. `ran` is the length of the
+    /// activity before `on_turn_end`.
     #[cold]
     pub(in crate::node) fn share_effects(&mut self, ran: usize) {
         if self.effects.activity.len() == ran {
@@ -116,6 +118,10 @@ impl MessageWriter {
         while has_records && let Some(origin) = self.waiting.unsaved.pop() {
             self.save_state(origin, State::Running);
         }
+        let Waiting { deferred, unsaved, .. } = &mut self.waiting;
+        if unsaved.len() > 2 * deferred.len() {
+            unsaved.retain(|origin| deferred.contains_key(origin));
+        }
     }
 
     fn save_state(&mut self, origin: Origin, state: State) {
@@ -143,17 +149,21 @@ impl Core {
     pub(in crate::node) fn blame_origin(&mut self, origin: Origin, panic: &str) {
         let MessageWriter { waiting, handled, .. } = &self.writer;
         let ended =
-            waiting.uncommitted.iter().filter(|(of_run, _)| *of_run == origin && origin != Origin::NONE);
+            waiting.uncommitted.iter().filter(|(ended, _)| *ended == origin && origin != Origin::NONE);
         let runs = ended.map(|(_, run)| *run).chain(*handled).chain(waiting.run_of(origin));
         self.blame(&runs.collect::<Vec<_>>(), panic);
     }
 
-    /// Like [`blame_origin`](Self::blame_origin), for a panic of `on_turn_end`. Each handler of its turn can be the cause.
+    /// Like [`blame_origin`](Self::blame_origin), for a panic of `on_turn_end`. Each handler of its turn can be the cause,
+    /// unless it has refused its request.
     #[cold]
     pub(in crate::node) fn blame_turn(&mut self, panic: &str) {
-        let MessageWriter { waiting, effects, .. } = &self.writer;
+        let MessageWriter { waiting, effects, received, .. } = &self.writer;
+        let was_refused =
+            |run: &Run| received.all[run.series].entries.get(run.number).is_some_and(Entry::is_refusal);
         let deferred = effects.activity.iter().filter_map(|&origin| waiting.run_of(origin));
-        let runs = waiting.uncommitted.iter().map(|(_, run)| *run).chain(deferred);
+        let runs =
+            waiting.uncommitted.iter().map(|(_, run)| *run).filter(|run| !was_refused(run)).chain(deferred);
         self.blame(&runs.collect::<Vec<_>>(), panic);
     }
 
