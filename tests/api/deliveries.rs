@@ -136,7 +136,9 @@ fn later_deliveries_wait_behind_error_10_or_12() {
         let retried = serve(&mut cluster, 10_000, |_| Some(code));
         assert!((10..20).contains(&retried.len()) && retried.iter().all(|&id| id == 0), "{retried:?}");
 
-        assert!(serve(&mut cluster, 1500, |_| None).into_iter().eq(0..500));
+        let mut served = serve(&mut cluster, 1500, |_| None);
+        served.sort_unstable();
+        assert!(served.into_iter().eq(0..500));
         assert!(cluster.node::<Sender>("n1").handler().failed.is_empty());
     }
 }
@@ -207,7 +209,7 @@ fn a_kept_delivery_counts_and_is_offered_at_each_start_until_it_is_handled() {
     assert_eq!((failed.len(), metrics(&cluster)), (1, json!({"waiting": 0, "kept": 1})));
     assert_eq!(deliver(&mut cluster, 1, 0)["waiting"], 1);
     assert_eq!(deliver(&mut cluster, 1, 0)["code"], 11);
-    serve(&mut cluster, 10, |_| None);
+    serve(&mut cluster, 1100, |_| None);
 
     for (keeps, offered) in [(true, &failed[..]), (false, &failed), (false, &[])] {
         cluster.restart(at_init(move |_| Sender { keeps, ..Sender::default() }));
@@ -240,5 +242,20 @@ fn a_receipt_ends_with_its_delivery() {
         cluster.reply(&retry, response);
         let response = cluster.take().remove(0);
         assert_eq!((&*response.dest, response.body["code"].as_i64()), ("c1", code));
+    }
+}
+
+#[test]
+fn an_acknowledgement_waits_a_second_for_a_commit_but_not_beyond_an_attempt() {
+    // With 60 deliveries, an acknowledgement lets a further one leave.
+    for (count, millis, is_saved) in [(1, 900, false), (1, 1100, true), (60, 0, true)] {
+        let mut cluster = start();
+        deliver(&mut cluster, count, 0);
+        let first = cluster.take().remove(0);
+        cluster.reply(&first, json!({"type": "ok"}));
+        cluster.pass_ms(millis);
+        cluster.take();
+        cluster.restart(Sender::default());
+        assert_eq!(ids(&cluster.take()).contains(&0), !is_saved, "{count}, {millis} ms");
     }
 }

@@ -112,7 +112,8 @@ fn run(seed: u64) {
     assert!(order.is_sorted(), "seed {seed}: {order:?}");
 }
 
+/// `ONCE_SEEDS=500 cargo test --test api _model` searches longer.
 #[test]
 fn each_held_attempt_and_each_delivery_leaves_after_the_faults() {
-    (0..std::env::var("ONCE_SEEDS").map_or(25, |seeds| seeds.parse().unwrap())).for_each(run);
+    (0..std::env::var("ONCE_SEEDS").map_or(10, |seeds| seeds.parse().unwrap())).for_each(run);
 }

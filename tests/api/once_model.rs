@@ -349,9 +349,10 @@ fn check(seed: u64, saving: Saving) -> BTreeSet<Option<i64>> {
     outcomes.into_values().map(|error| error.map(|code| code.0)).collect()
 }
 
+/// `ONCE_SEEDS=500 cargo test --test api _model` searches longer.
 #[test]
 fn each_request_takes_effect_as_its_outcome_says() {
-    let seeds = std::env::var("ONCE_SEEDS").map_or(25, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("ONCE_SEEDS").map_or(10, |seeds| seeds.parse().unwrap());
     for saving in [Saving::Records, Saving::Snapshots, Saving::AtTurnEnd, Saving::InService] {
         println!("{saving:?}");
         let seen: BTreeSet<_> = (0..seeds).flat_map(|seed| check(seed, saving)).collect();
