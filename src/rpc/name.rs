@@ -104,7 +104,7 @@ impl AttemptName {
 pub(crate) enum Scope {
     /// Each further attempt gets this error, unless it is 11. An earlier process of the node can have handled one.
     Stored,
-    /// The error also stands for all earlier attempts.
+    /// The error also stands for all earlier attempts. For the acknowledgement of a delivery: it is on disk.
     All,
     /// The response is no result: the handler still runs.
     Running,

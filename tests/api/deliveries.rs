@@ -209,7 +209,7 @@ fn a_kept_delivery_counts_and_is_offered_at_each_start_until_it_is_handled() {
     assert_eq!((failed.len(), metrics(&cluster)), (1, json!({"waiting": 0, "kept": 1})));
     assert_eq!(deliver(&mut cluster, 1, 0)["waiting"], 1);
     assert_eq!(deliver(&mut cluster, 1, 0)["code"], 11);
-    serve(&mut cluster, 1100, |_| None);
+    serve(&mut cluster, 10, |_| None);
 
     for (keeps, offered) in [(true, &failed[..]), (false, &failed), (false, &[])] {
         cluster.restart(at_init(move |_| Sender { keeps, ..Sender::default() }));
@@ -246,16 +246,31 @@ fn a_receipt_ends_with_its_delivery() {
 }
 
 #[test]
-fn an_acknowledgement_waits_a_second_for_a_commit_but_not_beyond_an_attempt() {
+fn only_an_acknowledgement_on_disk_waits_for_a_commit_and_not_beyond_an_attempt() {
     // With 60 deliveries, an acknowledgement lets a further one leave.
-    for (count, millis, is_saved) in [(1, 900, false), (1, 1100, true), (60, 0, true)] {
+    for (count, scope, is_saved) in
+        [(1, json!("all"), false), (1, Value::Null, true), (60, json!("all"), true)]
+    {
         let mut cluster = start();
         deliver(&mut cluster, count, 0);
         let first = cluster.take().remove(0);
-        cluster.reply(&first, json!({"type": "ok"}));
-        cluster.pass_ms(millis);
+        cluster.reply(&first, json!({"type": "ok", "$once": scope}));
         cluster.take();
         cluster.restart(Sender::default());
-        assert_eq!(ids(&cluster.take()).contains(&0), !is_saved, "{count}, {millis} ms");
+        assert_eq!(ids(&cluster.take()).contains(&0), !is_saved, "{count}, {scope}");
     }
+}
+
+#[test]
+fn the_first_delivery_leaves_at_once_after_an_outage() {
+    let mut cluster = start();
+    deliver(&mut cluster, 5000, 0);
+    let first = serve(&mut cluster, 50, |_| None).len() as u64;
+    cluster.pass_ms(5000);
+    cluster.take();
+
+    let probe = cluster.next(Duration::from_secs(2)).unwrap();
+    cluster.take();
+    cluster.reply(&probe, json!({"type": "held", "$once": "held"}));
+    assert!(ids(&cluster.take())[..2].contains(&first));
 }

@@ -357,7 +357,7 @@ fn a_delivery_keeps_its_name_through_many_restarts() {
     }
     let acknowledgement = pair.pass(&attempt);
     pair.0.hand_on(&acknowledgement);
-    pair.0.pass_ms(1100);
+    pair.0.ask("n1", json!({"type": "persist"}));
     pair.restart("n1");
 
     assert_eq!(pair.0.sent_in_ms(5000), []);

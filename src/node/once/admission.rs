@@ -102,7 +102,8 @@ impl Core {
             }
             Admission::Hold => {
                 let is_further = name.is_further;
-                if !(calls.hold(name, fields()) && is_further) {
+                calls.hold(name, fields());
+                if !is_further {
                     return Named::Seen(run);
                 }
                 (HELD.into(), Some(Scope::Held))

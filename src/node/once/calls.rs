@@ -90,15 +90,13 @@ impl Calls {
         }
     }
 
-    /// Holds an attempt. Returns `false` beyond the largest window of a sender.
-    pub(super) fn hold(&mut self, name: AttemptName, body: OwnedBody) -> bool {
+    /// Holds an attempt, up to the largest window of a sender. Beyond that, the delivery waits for its next attempt.
+    pub(super) fn hold(&mut self, name: AttemptName, body: OwnedBody) {
         self.take_held(name.call.number);
-        let has_room = self.held_cost < SIZE_MAX;
-        if has_room {
+        if self.held_cost < SIZE_MAX {
             self.held_cost += cost(body.len());
             self.held.insert(name.call.number, (name, body));
         }
-        has_room
     }
 
     #[inline]

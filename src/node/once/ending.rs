@@ -72,7 +72,7 @@ impl MessageWriter {
         }
     }
 
-    /// Stores the unfinished message as the response to a call. An error gets its scope.
+    /// Stores the unfinished message as the response to a call. Adds its scope.
     #[inline(never)]
     fn store_response(&mut self, run: Run, origin: Origin, error: Option<&RpcError>, out: &mut OutBuffer) {
         let start = out.end() + self.header_len(self.received.sender_json(run));
@@ -100,22 +100,21 @@ impl MessageWriter {
 
         self.received.finish(run, state, code, &line[start..]);
         self.note_end(origin, run);
-        if code.is_some() {
+        if code.is_some() || self.received.is_delivery(run) {
             Scope::write(self.scope(run), line);
         }
     }
 
-    /// Returns the scope of the stored response of a call. Only an error has one.
+    /// Returns the scope of the stored response of a call.
     pub(super) fn scope(&self, run: Run) -> Option<Scope> {
         let entry = self.received.all[run.series].entries.get(run.number)?;
-        let code = entry.code?;
+        let is_durable = self.received.memory == Memory::Durable;
+        let Some(code) = entry.code else {
+            return (is_durable && self.received.is_delivery(run)).then_some(Scope::All);
+        };
         if entry.state == State::Repeatable && !code.is_definite() {
             return None;
         }
-        Some(if self.received.memory == Memory::Durable || entry.has_first {
-            Scope::All
-        } else {
-            Scope::Stored
-        })
+        Some(if is_durable || entry.has_first { Scope::All } else { Scope::Stored })
     }
 }

@@ -123,6 +123,14 @@ impl Queue {
 
     /// Takes the delivery for the next attempt.
     pub(super) fn take_next(&mut self, now: Instant) -> Option<Key> {
+        // All others can be held behind the first one, so every second attempt prefers it.
+        if !self.sent.is_multiple_of(2)
+            && let Some((&first, &Delivery { place: Place::Due(due), .. })) = self.waiting.first_key_value()
+            && due <= now
+        {
+            self.move_to(first, Place::Queued);
+            return Some(first);
+        }
         let unsent = self.sent.is_multiple_of(UNSENT_TURN).then(|| self.take_unsent()).flatten();
         unsent.or_else(|| self.take_due(now)).or_else(|| self.take_unsent())
     }

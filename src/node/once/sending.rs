@@ -32,25 +32,12 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 impl<H> Context<'_, H> {
     /// Sends the deliveries to a peer that its link allows, and sets the link's timer for the others.
     pub(in crate::node) fn send_deliveries(&mut self, peer: PeerId) {
-        let sent = self.core.writer.counters.sent;
-        self.send_attempts(peer);
-
-        // The name of an attempt lets the receiver drop its responses to the acknowledged deliveries.
-        match self.core.outbox.acknowledged_due {
-            Some(due) if self.core.now < due && self.core.writer.counters.sent == sent => {
-                self.wake_link(peer, due)
-            }
-            _ => self.core.outbox.commit_acknowledged(),
-        }
-    }
-
-    fn send_attempts(&mut self, peer: PeerId) {
         let Core { outbox, peers, writer, now, .. } = &mut *self.core;
         let Peer { id, link: Some(link), .. } = &mut peers[peer.index()] else { return };
         let Some(queue) = outbox.queues.get_mut(&**id).filter(|queue| !queue.waiting.is_empty()) else {
             return;
         };
-        let now = *now;
+        let (now, sent) = (*now, writer.counters.sent);
 
         let mut send = |queue: &mut Queue, key: Key| {
             let (name, fields) = queue.start_attempt(key, writer.next_call_id(), now);
@@ -76,7 +63,12 @@ impl<H> Context<'_, H> {
             queue.next_due().filter(|_| link.window.has_room(queue.load))
         };
 
-        if let Some(due) = next.into_iter().chain(queue.timeout(link)).min() {
+        let next = next.into_iter().chain(queue.timeout(link)).min();
+        if writer.counters.sent > sent {
+            // The name of an attempt lets the receiver drop its acknowledgements.
+            outbox.commit_acknowledged();
+        }
+        if let Some(due) = next {
             self.wake_link(peer, due);
         }
     }
@@ -166,7 +158,11 @@ impl<H: Handler> Context<'_, H> {
             receipt.send(error.clone().map_or(Ok(()), Err));
         }
 
-        let Some(error) = error else { return outbox.acknowledge(peer, name, self.core.now) };
+        let Some(error) = error else {
+            let records =
+                if scope == Some(Scope::All) { &mut outbox.acknowledged } else { &mut outbox.changes };
+            return save(Change::Delivered, peer, name, &[], records);
+        };
         save(Change::Kept, peer, name, &error_record(&error), &mut outbox.changes);
         self.offer(handler, peer, key, delivery.fields, error);
     }
