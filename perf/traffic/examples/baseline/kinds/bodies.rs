@@ -1,60 +1,17 @@
-//! One flat struct for each kind of traffic. A tagged enum or `flatten` would be slower, because serde buffers their fields.
-
-#![allow(clippy::struct_field_names, reason = "the names are those in the messages")]
+//! One flat struct and its handler for each kind of traffic.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hint::black_box;
 
-use serde::Deserialize;
 use traffic::messages::{Entry, MicroOperation, Offsets, Request};
 use traffic::store::{AnyRequest, FromClient, FromLeader, Query, Row};
 
-use crate::libraries::{Envelope, Library, Result, Traffic};
-use crate::node::Node;
-use crate::output::Client;
+use super::Node;
+use crate::body::handlers;
 
-/// Defines structs with `type`, `msg_id` and the listed fields, and what the node does for each `type`.
-///
-/// `$node` and `$client` name the variables that the actions use.
-macro_rules! bodies {
-    (|$node:ident, $client:ident| $(
-        $(#[$attribute:meta])*
-        struct $name:ident { $($(#[$field_attribute:meta])* $field:ident: $type:ty),* $(,)? }
-        match type { $($kind:pat => $action:expr,)* }
-    )*) => {$(
-        #[derive(Deserialize)]
-        $(#[$attribute])*
-        pub struct $name<'a> {
-            pub r#type: &'a str,
-            #[serde(default)]
-            pub msg_id: u64,
-            $($(#[$field_attribute])* pub $field: $type,)*
-        }
-
-        impl<L: Library> Traffic<Node<L>> for $name<'_> {
-            type Body<'a> = $name<'a>;
-
-            #[inline(always)]
-            fn handle(message: Envelope<'_, Self::Body<'_>>, $node: &mut Node<L>) -> Result<()> {
-                let Envelope { src, dest, body: $name { r#type, msg_id, $($field),* } } = message;
-                let $client = Client { id: src, node: dest, msg_id };
-                match r#type {
-                    $($kind => $action,)*
-                    other => Err(format!("unknown type: {other}").into()),
-                }
-            }
-        }
-    )*};
-}
-
-bodies! {
-    |node, client|
-
-    struct Echo { #[serde(borrow)] echo: Cow<'a, str> }
-    match type {
-        "echo" => node.respond(client, Request::Echo { echo }),
-    }
+handlers! {
+    |node: Node<L>, client|
 
     struct Cas { key: u64, from: i64, to: i64 }
     match type {
@@ -77,7 +34,7 @@ bodies! {
     match type {
         "append_entries" => {
             let request = Request::AppendEntries { term, prev_log_index, prev_log_term, leader_commit, entries };
-            node.respond(client, request)
+            node.respond(client, request);
         },
     }
 
@@ -106,18 +63,14 @@ bodies! {
         "read_floats" => node.respond(client, Request::ReadFloats),
     }
 
-    #[derive(Default)]
-    #[serde(default)]
-    struct Call { key: u64, in_reply_to: u64, value: i64 }
+    struct Call optional { key: u64, in_reply_to: u64, value: i64 }
     match type {
         "fetch" | "fetch_async" => node.fetch(client, key),
-        "read_ok" => node.fetch_ok(client.node, in_reply_to, value),
+        "read_ok" => node.fetch_ok(in_reply_to, value),
     }
 
-    /// The fields of all structs above.
-    #[derive(Default)]
-    #[serde(default)]
-    struct Mixed {
+    /// The fields of an echo and of all structs above.
+    struct Mixed optional {
         #[serde(borrow)]
         echo: Cow<'a, str>,
         key: u64,
@@ -145,7 +98,7 @@ bodies! {
         "commit_offsets" => node.respond(client, Request::CommitOffsets { offsets }),
         "append_entries" => {
             let request = Request::AppendEntries { term, prev_log_index, prev_log_term, leader_commit, entries };
-            node.respond(client, request)
+            node.respond(client, request);
         },
         "gossip" => node.respond(client, Request::Gossip { messages }),
         "topology" => node.respond(client, Request::Topology { topology: topology.unwrap_or_default() }),
@@ -157,7 +110,7 @@ bodies! {
         "read_counters" => node.respond(client, Request::ReadCounters),
         "read_floats" => node.respond(client, Request::ReadFloats),
         "fetch" | "fetch_async" => node.fetch(client, key),
-        "read_ok" => node.fetch_ok(client.node, in_reply_to, value),
+        "read_ok" => node.fetch_ok(in_reply_to, value),
     }
 
     struct Fields {
@@ -180,7 +133,7 @@ bodies! {
             let query = Query {
                 key, limit, after, before, ttl, version, owner, shard, epoch, lease, priority, attempt, deadline,
             };
-            node.store_ok(client, black_box(&query).key)
+            node.store_ok(client, black_box(&query).key);
         },
     }
 
@@ -189,9 +142,7 @@ bodies! {
         "rows" => node.store_ok(client, black_box(&rows).len() as u64),
     }
 
-    #[derive(Default)]
-    #[serde(default)]
-    struct ClientOrLeader {
+    struct ClientOrLeader optional {
         key: u64,
         from: i64,
         to: i64,
@@ -206,7 +157,7 @@ bodies! {
         "cas" => node.store_ok(client, AnyRequest::Client(FromClient::Cas { key, from, to }).result()),
         "append_entries" => {
             let request = FromLeader::AppendEntries { term, prev_log_index, prev_log_term, leader_commit, entries };
-            node.store_ok(client, AnyRequest::Leader(request).result())
+            node.store_ok(client, AnyRequest::Leader(request).result());
         },
     }
 

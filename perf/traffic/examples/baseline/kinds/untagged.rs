@@ -1,4 +1,4 @@
-//! A peer that reads the enums of [`AnyRequest`](traffic::store::AnyRequest).
+//! A handler that reads the enums of [`AnyRequest`](traffic::store::AnyRequest).
 //!
 //! Each variant has `msg_id`, because `flatten` would buffer the body once more.
 
@@ -7,8 +7,9 @@ use std::hint::black_box;
 use serde::Deserialize;
 use traffic::messages::Entry;
 
-use crate::libraries::{Envelope, Library, Result, Traffic};
-use crate::node::Node;
+use super::Node;
+use crate::body::Traffic;
+use crate::library::Library;
 use crate::output::Client;
 
 #[derive(Deserialize)]
@@ -44,7 +45,7 @@ impl<L: Library> Traffic<Node<L>> for Untagged {
     type Body<'a> = Self;
 
     #[inline(always)]
-    fn handle(Envelope { src, dest, body }: Envelope<'_, Self>, node: &mut Node<L>) -> Result<()> {
+    fn handle(body: Self, src: &[u8], node: &mut Node<L>) {
         let (msg_id, result) = match black_box(&body) {
             Self::Client(FromClient::Read { msg_id, key } | FromClient::Cas { msg_id, key, .. }) => {
                 (*msg_id, *key)
@@ -53,6 +54,6 @@ impl<L: Library> Traffic<Node<L>> for Untagged {
                 (*msg_id, entries.len() as u64)
             }
         };
-        node.store_ok(Client { id: src, node: dest, msg_id }, result)
+        node.store_ok(Client { name: src, msg_id }, result);
     }
 }
