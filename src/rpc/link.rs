@@ -30,6 +30,9 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(10);
 /// Number of held attempts that leave without a response for each.
 const BATCH: usize = 32;
 
+/// Number of held attempts that leave for each response.
+const RELEASED_BY_RESPONSE: usize = 4;
+
 /// The state of the calls to one peer. A node has none for a peer whose calls are plain, and have never timed out.
 #[derive(Debug)]
 pub(crate) struct Link {
@@ -59,8 +62,7 @@ pub(crate) enum Probe {
 pub(crate) struct Timeouts {
     pub(crate) count: u64,
     pub(crate) first_sent: Instant,
-    /// The cost of those that the receiver cannot be holding.
-    pub(crate) lost: usize,
+    pub(crate) cost: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -117,9 +119,7 @@ impl Link {
         }
         self.outage = None;
 
-        // The released attempts double with each round trip, unless they queue up.
-        let is_slow = self.round_trip.is_some_and(|trip| trip.smoothed > PATIENCE.as_micros());
-        self.credit = if was_down { BATCH } else { self.credit + if is_slow { 1 } else { 2 } };
+        self.credit = if was_down { BATCH } else { self.credit + RELEASED_BY_RESPONSE };
         was_down || self.has_held()
     }
 
@@ -139,7 +139,7 @@ impl Link {
     /// Records the timeouts of deliveries. The window starts anew if an attempt that was sent in an outage has timed out.
     pub(crate) fn record_timeouts(&mut self, timeouts: Timeouts, now: Instant) {
         let is_repeated = self.outage.is_some_and(|outage| outage.since <= timeouts.first_sent);
-        self.window.shrink(if is_repeated { usize::MAX } else { timeouts.lost });
+        self.window.shrink(if is_repeated { usize::MAX } else { timeouts.cost });
         self.record_waiting(now, timeouts.first_sent);
     }
 
@@ -252,7 +252,7 @@ impl Link {
         self.outage.map_or(base, |outage| (base + (outage.confirmed - outage.since)).min(cap))
     }
 
-    /// Returns the time from a response that does not end a delivery to its next attempt.
+    /// Returns the time from an error that does not end a delivery to its next attempt.
     pub(crate) fn delivery_pause(&self, attempts: u32) -> Duration {
         let Backoff { base, cap, .. } = self.follow(Policy::until_acknowledged().wait);
         (base * (1 << attempts.saturating_sub(1).min(8))).min(cap)

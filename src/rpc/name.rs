@@ -42,10 +42,10 @@ pub(crate) struct AttemptName {
     pub(crate) floor: u64,
     /// In ascending order.
     pub(crate) exceptions: Vec<u64>,
-    /// Whether this is no first attempt, and its sender goes on after the responses "running" and "held". A delivery then
-    /// also goes on after error 10 or 12. A sender of version 0.3.0 does neither.
+    /// Whether this is no first attempt, and its sender goes on after the response "running". A delivery then also goes on
+    /// after error 10 or 12. A sender of version 0.3.0 does neither.
     pub(crate) is_further: bool,
-    /// Whether the delivery has to wait until the one before it has started.
+    /// Whether the delivery has to wait until the one before it has started. Its sender goes on after the response "held".
     pub(crate) follows: bool,
 }
 

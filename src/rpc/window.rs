@@ -1,7 +1,7 @@
 //! The limit for the deliveries that are in flight to a peer.
 //!
-//! The window doubles with each round trip, until responses take much longer than the fastest one. That shows a queue in
-//! the link, which would delay all other calls. It shrinks with each retry that times out.
+//! The window grows with each response, until responses take much longer than the fastest one. That shows a queue in the
+//! link, which would delay all other calls. The window then shrinks, as it does at each timeout.
 
 use crate::time::Duration;
 
@@ -17,6 +17,9 @@ pub(crate) const SIZE_MAX: usize = 32 << 20;
 /// Maximum time that the window adds to a round trip.
 const QUEUE_MAX: Duration = Duration::from_millis(750);
 
+/// A queue delays each response, whereas jitter delays some. So only this many slow responses in a row show a queue.
+const SLOW_IN_A_ROW: u32 = 8;
+
 /// Returns the place that a body of this length takes in a window.
 pub(crate) const fn cost(length: usize) -> usize {
     length + MESSAGE_COST
@@ -27,10 +30,12 @@ pub(crate) struct Window {
     size: usize,
     /// The shortest round trip.
     fastest: Duration,
+    /// Number of slow responses in a row.
+    slow: u32,
 }
 
 impl Window {
-    pub(super) const NEW: Self = Self { size: SIZE_MIN, fastest: Duration::MAX };
+    pub(super) const NEW: Self = Self { size: SIZE_MIN, fastest: Duration::MAX, slow: 0 };
 
     /// Whether a further message may leave, however long it is. `load` is the cost of those in flight.
     pub(crate) const fn has_room(&self, load: usize) -> bool {
@@ -41,10 +46,14 @@ impl Window {
     pub(crate) fn record_response(&mut self, cost: usize, took: Duration, load: usize) {
         // The smallest window causes no queue, so the link itself has become slower.
         self.fastest = if self.size == SIZE_MIN { took } else { self.fastest.min(took) };
-        if took - self.fastest > QUEUE_MAX {
+        let delay = took - self.fastest;
+        self.slow = if delay > QUEUE_MAX { self.slow.saturating_add(1) } else { 0 };
+        if self.slow >= SLOW_IN_A_ROW {
             self.shrink(cost);
         } else if 2 * load >= self.size {
-            self.size = (self.size + cost).min(SIZE_MAX);
+            // In each round trip, the window doubles. Without any delay, it becomes four times as large.
+            let growth = if delay * 8 < self.fastest { 3 * cost } else { cost };
+            self.size = (self.size + growth).min(SIZE_MAX);
         }
     }
 

@@ -76,10 +76,10 @@ fn metrics(cluster: &TestCluster) -> Value {
 fn the_window_limits_messages_and_bytes_and_follows_the_responses() {
     for (bytes, first) in [(0, 57), (10_000, 2), (100_000, 1)] {
         let mut cluster = start();
-        deliver(&mut cluster, 20 * first, bytes);
+        deliver(&mut cluster, 200 * first, bytes);
         let sizes: Vec<_> = (0..4).map(|_| serve(&mut cluster, 10, |_| None).len() as u64).collect();
         assert_eq!(sizes[0], first);
-        assert!(sizes.windows(2).all(|pair| pair[0] < pair[1] && pair[1] <= 2 * pair[0]), "{sizes:?}");
+        assert!(sizes.windows(2).all(|pair| pair[0] < pair[1] && pair[1] <= 4 * pair[0]), "{sizes:?}");
     }
 }
 
@@ -196,6 +196,25 @@ fn a_lossy_link_keeps_its_window() {
         deliver(&mut cluster, 2000, 0);
         cluster.pass(Duration::from_secs(seconds));
         assert_eq!(cluster.node::<Sender>("n1").pending_calls(), 0, "{loss}");
+    }
+}
+
+#[test]
+fn a_stream_gets_few_copies_when_its_link_gets_slow_jittery_or_lossy() {
+    for fault in ["slow 500ms", "reorder 1s", "loss 0.01"] {
+        let mut cluster = TestCluster::of(["n1", "n2"]);
+        cluster.start("n1", Sender::default());
+        cluster.start("n2", messenger::handler_fn(|_, _| Ok(())));
+        for step in 0..300 {
+            if step == 10 {
+                cluster.begin(fault);
+            }
+            deliver(&mut cluster, 10, 0);
+            cluster.pass_ms(100);
+        }
+        let sender = cluster.node::<Sender>("n1");
+        let (retries, waiting) = (sender.counters().retries, sender.pending_calls());
+        assert!(retries < 900 && waiting < 400, "{fault}: {retries} retries, {waiting} wait");
     }
 }
 

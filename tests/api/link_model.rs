@@ -31,7 +31,7 @@ impl Handler for Peer {
                 return Err(RpcError::temporarily_unavailable("later"));
             }
             self.handled.borrow_mut().push((request.kind().to_owned(), id));
-            if id % 3 > 0 {
+            if !id.is_multiple_of(3) {
                 return cx.reply(request, "ok").send();
             }
             return cx.wait(request, async move |node| {
@@ -106,9 +106,9 @@ fn run(seed: u64) {
     assert_eq!((missing(), cluster.node::<Peer>("n1").pending_calls()), (Vec::new(), 0), "seed {seed}");
 
     // A receiver without a folder can handle a delivery again.
-    let mut seen = BTreeSet::new();
+    let mut applied = BTreeSet::new();
     let mut order = handled.take();
-    order.retain(|(kind, id)| kind == "delivery" && id % 10 != 7 && seen.insert(*id));
+    order.retain(|(kind, id)| kind == "delivery" && id % 10 != 7 && applied.insert(*id));
     assert!(order.is_sorted(), "seed {seed}: {order:?}");
 }
 

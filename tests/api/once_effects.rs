@@ -38,7 +38,7 @@ impl Handler for Receiver {
             "later reply_for" | "deferred reply_for" => {
                 self.deferred.extend(kind.starts_with("deferred").then(|| cx.defer(request)));
                 cx.after(Duration::from_millis(5), move |_, cx| {
-                    cx.reply_for("n2", &msg_id, "ok").send().unwrap()
+                    cx.reply_for("n2", &msg_id, "ok").send().unwrap();
                 });
                 return Ok(());
             }

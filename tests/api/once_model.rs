@@ -70,7 +70,7 @@ fn way_of(id: u64) -> Way {
         7..10 => Way::ReadsFirst,
         10..13 => Way::ReadsLast,
         13 if id > 150 => Way::New,
-        14 if id % 3 == 0 => Way::Panics,
+        14 if id.is_multiple_of(3) => Way::Panics,
         _ => Way::AtOnce,
     }
 }
@@ -279,10 +279,12 @@ fn run(seed: u64, saving: Saving) -> ([Vec<Record>; 2], World) {
         TestCluster::of(NODES).with_played_network().with_write_time(Duration::from_millis(seed % 19));
     let mut test =
         Test { cluster, saving, rng: Rng::with_seed(seed), world: Rc::default(), sent: Vec::new() };
-    NODES.into_iter().for_each(|name| test.start(name));
+    for name in NODES {
+        test.start(name);
+    }
 
     // Some tests have dozens of starts.
-    let kills = if seed % 3 == 0 { 8 } else { 1 };
+    let kills = if seed.is_multiple_of(3) { 8 } else { 1 };
     for id in 0..300 {
         let name = NODES[test.rng.usize(..2)];
         let sender = if saving == Saving::InService { "n1" } else { name };
@@ -298,7 +300,9 @@ fn run(seed: u64, saving: Saving) -> ([Vec<Record>; 2], World) {
 
     test.world.borrow_mut().is_upgraded = true;
     test.settle();
-    NODES.into_iter().for_each(|name| test.restart(name));
+    for name in NODES {
+        test.restart(name);
+    }
     for message in test.sent.clone() {
         test.cluster.hand_on(&message);
         if test.has_halted(&message.dest) {

@@ -89,9 +89,9 @@ fn a_dead_peer_gets_few_messages_and_then_each_waiting_call() {
         for millis in test.attempts.values().flatten().filter(|millis| **millis >= 60_000) {
             *per_step.entry(millis).or_default() += 1;
         }
-        // The node sends a probe, and then at most two held attempts for each response.
+        // The node sends a probe, and then at most four held attempts for each response.
         let counts: Vec<_> = per_step.into_values().collect();
-        assert!(counts.windows(2).all(|pair| pair[1] <= 2 * pair[0] + 32), "{counts:?}");
+        assert!(counts.windows(2).all(|pair| pair[1] <= 4 * pair[0] + 32), "{counts:?}");
     }
 }
 
@@ -261,4 +261,14 @@ fn one_lost_message_holds_no_later_call() {
     (1..10).for_each(|id| test.request(id, &["n2"]));
     test.step(None);
     assert_eq!(test.attempts.len(), 10);
+}
+
+#[test]
+fn held_attempts_leave_in_a_few_round_trips_also_to_a_slow_peer() {
+    let mut test = Test::new(Policy::until_acknowledged(), Config::default());
+    test.request(0, &["n2"]);
+    (0..300).for_each(|_| test.step(None));
+    (1..2000).for_each(|id| test.request(id, &["n2"]));
+    (0..1000).for_each(|_| test.step(Some(1200)));
+    assert_eq!(test.codes.len(), 2000);
 }

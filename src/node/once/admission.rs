@@ -101,11 +101,7 @@ impl Core {
                 return Named::New(run, fields());
             }
             Admission::Hold => {
-                let is_further = name.is_further;
                 calls.hold(name, fields());
-                if !is_further {
-                    return Named::Seen(run);
-                }
                 (HELD.into(), Some(Scope::Held))
             }
             Admission::Running if !name.is_further => {

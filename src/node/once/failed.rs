@@ -46,6 +46,6 @@ impl FailedDelivery<'_> {
             Level::Error,
             format_args!("{text}; it stays in the log until `on_failed_delivery` handles it"),
         );
-        fail_test(format!("`on_failed_delivery` handles each failed delivery; {text}"));
+        fail_test(format!("a node whose deliveries can fail needs the method `on_failed_delivery`; {text}"));
     }
 }

@@ -12,10 +12,15 @@ use crate::rpc::link::{Link, Timeouts};
 use crate::rpc::name::{AttemptName, CallName, OpenCalls, Series};
 use crate::rpc::retries::RETRIES_KEPT_IF_FOLLOWING;
 use crate::rpc::window::cost;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// Of this many attempts, one prefers an unsent delivery. The waiting handlers of all retries can depend on it.
 const UNSENT_TURN: u64 = 4;
+
+/// A delivery at the receiver is tried again in case its result is dropped, or the receiver is restarted. The pause grows with
+/// each attempt.
+const POLL_MIN: Duration = Duration::from_secs(1);
+const POLL_MAX: Duration = Duration::from_secs(4);
 
 /// The position of a delivery in its queue: the index of its series, and its number.
 pub(super) type Key = (usize, u64);
@@ -45,7 +50,7 @@ pub(super) struct Queue {
     progress: Instant,
     /// Number of attempts.
     sent: u64,
-    /// The `msg_id` of the last retry that can release held deliveries.
+    /// The `msg_id` of the last retry that has got a result. It can have released earlier attempts, which were held.
     last_retry: u64,
     /// The earliest time of the next line in the log about an unreadable delivery.
     pub(super) next_warning: Instant,
@@ -67,7 +72,7 @@ pub(super) struct Delivery {
 
 #[derive(Clone, Copy)]
 enum Place {
-    /// It is unsent, or behind an unreadable delivery.
+    /// It is unsent, behind an unreadable delivery, or held behind one that has not started.
     Queued,
     /// The attempt with this `msg_id` is in the window.
     InFlight(u64),
@@ -91,8 +96,7 @@ pub(super) struct Attempt {
     pub(super) key: Key,
     pub(super) sent: Instant,
     pub(super) cost: usize,
-    /// Whether the receiver can hold it without a response.
-    may_be_held: bool,
+    is_retry: bool,
 }
 
 impl Queue {
@@ -138,7 +142,7 @@ impl Queue {
     pub(super) fn take_unsent(&mut self) -> Option<Key> {
         let (&key, _) = self.waiting.range(self.unsent..).next().filter(|_| self.unreadable.is_none())?;
         let mut earlier = self.waiting.range(..key).rev().map(|(_, delivery)| delivery.step);
-        if key.0 != self.unsent.0 && earlier.any(|step| matches!(step, Step::Unstarted | Step::Held)) {
+        if key.0 != self.unsent.0 && earlier.any(|step| !step.has_started()) {
             return None;
         }
         self.unsent = (key.0, key.1 + 1);
@@ -165,22 +169,17 @@ impl Queue {
 
     /// Starts an attempt of a delivery that was taken. Returns its name and its fields.
     pub(super) fn start_attempt(&mut self, key: Key, msg_id: u64, now: Instant) -> (AttemptName, &[u8]) {
-        let predecessor = key.1.checked_sub(1).and_then(|number| self.waiting.get(&(key.0, number)));
-        let follows = predecessor.is_some_and(|predecessor| predecessor.step != Step::Refused);
+        let follows = self.step_before(key).is_some_and(|step| step != Step::Refused);
         let call = self.name(key);
         let delivery = self.waiting.get_mut(&key).expect("it has not ended");
         let name = AttemptName { follows, ..self.series[key.0].1.name(call, delivery.attempts.into()) };
 
-        if !delivery.late.is_empty() && delivery.step == Step::Unstarted {
-            self.last_retry = msg_id;
-        }
         delivery.attempts = delivery.attempts.saturating_add(1);
         delivery.unrefused = delivery.unrefused.saturating_add(1);
         delivery.place = Place::InFlight(msg_id);
 
         let cost = cost(delivery.fields.len());
-        self.in_flight
-            .insert(msg_id, Attempt { key, sent: now, cost, may_be_held: follows && !name.is_further });
+        self.in_flight.insert(msg_id, Attempt { key, sent: now, cost, is_retry: !delivery.late.is_empty() });
         self.load += cost;
         self.sent += 1;
         (name, &delivery.fields)
@@ -195,42 +194,49 @@ impl Queue {
     }
 
     /// Whether the time to a result is a round trip, without a wait for a retry or for the handler.
-    pub(super) fn measures_link(&self, msg_id: u64, attempt: Attempt) -> bool {
-        !self.waiting[&attempt.key].step.is_at_receiver()
-            && (!attempt.may_be_held || msg_id > self.last_retry)
+    pub(super) fn measures_link(&mut self, msg_id: u64, attempt: Attempt) -> bool {
+        if attempt.is_retry {
+            self.last_retry = self.last_retry.max(msg_id);
+        }
+        !self.waiting[&attempt.key].step.is_at_receiver() && msg_id >= self.last_retry
     }
 
     /// Handles a response that does not end its delivery. Unless a newer attempt is in flight, the next one follows a pause.
     pub(super) fn pause(&mut self, msg_id: u64, attempt: Attempt, step: Step, now: Instant, link: &Link) {
         let key = attempt.key;
+        let is_behind = step == Step::Held && self.step_before(key).is_some_and(|step| !step.has_started());
         let delivery = self.waiting.get_mut(&key).expect("it has not ended");
         delivery.step = step;
         if !matches!(delivery.place, Place::InFlight(newer) if newer != msg_id) {
-            let due = now + link.delivery_pause(delivery.attempts);
-            self.move_to(key, Place::Due(due));
+            let pause = if step.is_at_receiver() {
+                (POLL_MIN * delivery.attempts).min(POLL_MAX).max(link.delivery_timeout())
+            } else {
+                link.delivery_pause(delivery.attempts)
+            };
+            self.move_to(key, if is_behind { Place::Queued } else { Place::Due(now + pause) });
         }
 
-        match step {
+        if step.is_at_receiver() {
             // The result can be a further response to this attempt.
-            Step::Held | Step::Running => self.keep_late(msg_id, attempt),
-            Step::Refused => {}
-            Step::Unstarted => {
-                let (first, _) = self.unreadable.get_or_insert((key, Vec::new()));
-                return *first = key.min(*first);
-            }
+            self.keep_late(msg_id, attempt);
         }
-        self.release_behind(key, now);
+        if step == Step::Unstarted {
+            let (first, _) = self.unreadable.get_or_insert((key, Vec::new()));
+            *first = key.min(*first);
+        } else if step.has_started() {
+            self.release_behind(key, now, link);
+        }
     }
 
     /// Removes a delivery that has ended.
-    pub(super) fn end(&mut self, key: Key, now: Instant) -> Delivery {
+    pub(super) fn end(&mut self, key: Key, now: Instant, link: &Link) -> Delivery {
         self.move_to(key, Place::Queued);
         self.series[key.0].1.close(key.1);
         let delivery = self.waiting.remove(&key).expect("it has not ended");
         for msg_id in &delivery.late {
             self.late.remove(msg_id);
         }
-        self.release_behind(key, now);
+        self.release_behind(key, now, link);
         delivery
     }
 
@@ -238,14 +244,14 @@ impl Queue {
     pub(super) fn expire(&mut self, now: Instant, link: &Link) -> Option<Timeouts> {
         self.timeout(link).filter(|&due| due <= now)?;
         let mut timeouts =
-            Timeouts { count: 0, first_sent: self.in_flight.first_key_value()?.1.sent, lost: 0 };
+            Timeouts { count: 0, first_sent: self.in_flight.first_key_value()?.1.sent, cost: 0 };
         while let Some((&msg_id, &attempt)) = self.in_flight.first_key_value()
             && attempt.sent + link.delivery_timeout() <= now
         {
             self.move_to(attempt.key, Place::Due(now));
             self.keep_late(msg_id, attempt);
             timeouts.count += 1;
-            timeouts.lost += if attempt.may_be_held { 0 } else { attempt.cost };
+            timeouts.cost += attempt.cost;
         }
         Some(timeouts)
     }
@@ -279,8 +285,18 @@ impl Queue {
         self.late.insert(msg_id, attempt);
     }
 
-    /// Lets the deliveries behind this one go on, if it was unreadable.
-    fn release_behind(&mut self, key: Key, now: Instant) {
+    fn step_before(&self, (index, number): Key) -> Option<Step> {
+        Some(self.waiting.get(&(index, number.checked_sub(1)?))?.step)
+    }
+
+    /// Lets the deliveries go on that have waited for the start of this one.
+    fn release_behind(&mut self, key: Key, now: Instant, link: &Link) {
+        // The receiver starts the held ones at once, unless it has lost them.
+        let mut next = (key.0, key.1 + 1);
+        while let Some(Delivery { step: Step::Held, place: Place::Queued, .. }) = self.waiting.get(&next) {
+            self.move_to(next, Place::Due(now + link.delivery_timeout()));
+            next.1 += 1;
+        }
         for later in
             self.unreadable.take_if(|(first, _)| *first == key).into_iter().flat_map(|(_, behind)| behind)
         {
@@ -290,6 +306,10 @@ impl Queue {
 }
 
 impl Step {
+    const fn has_started(self) -> bool {
+        matches!(self, Self::Running | Self::Refused)
+    }
+
     /// Whether the receiver sends a result without a further attempt.
     pub(super) const fn is_at_receiver(self) -> bool {
         matches!(self, Self::Held | Self::Running)

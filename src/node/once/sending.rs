@@ -7,7 +7,7 @@ use log::Level;
 use super::failed::FailedDelivery;
 use super::journal::Change;
 use super::outbox::{error_record, save};
-use super::queue::{Key, Queue, Step};
+use super::queue::{Delivery, Key, Queue, Step};
 use crate::json::text::excerpt;
 use crate::node::call::attempts::remote_error;
 use crate::node::call::outcome::CallError;
@@ -37,7 +37,7 @@ impl<H> Context<'_, H> {
         let Some(queue) = outbox.queues.get_mut(&**id).filter(|queue| !queue.waiting.is_empty()) else {
             return;
         };
-        let (now, sent) = (*now, writer.counters.sent);
+        let (now, messages) = (*now, writer.counters.sent);
 
         let mut send = |queue: &mut Queue, key: Key| {
             let (name, fields) = queue.start_attempt(key, writer.next_call_id(), now);
@@ -64,7 +64,7 @@ impl<H> Context<'_, H> {
         };
 
         let next = next.into_iter().chain(queue.timeout(link)).min();
-        if writer.counters.sent > sent {
+        if writer.counters.sent > messages {
             // The name of an attempt lets the receiver drop its acknowledgements.
             outbox.commit_acknowledged();
         }
@@ -129,7 +129,10 @@ impl<H: Handler> Context<'_, H> {
                     core.warn_of_unreadable(&reply.src, attempt.key, &error);
                 }
             }
-            None => self.end_delivery(handler, &reply.src, attempt.key, error, scope),
+            None => {
+                let delivery = queue.end(attempt.key, core.now, link);
+                self.end_delivery(handler, &reply.src, attempt.key, delivery, error, scope);
+            }
         }
         self.send_deliveries(peer);
         Some(())
@@ -140,12 +143,12 @@ impl<H: Handler> Context<'_, H> {
         handler: &mut H,
         peer: &str,
         key: Key,
+        delivery: Delivery,
         error: Option<RpcError>,
         scope: Option<Scope>,
     ) {
         let outbox = &mut self.core.outbox;
-        let (name, delivery) = (outbox.queue(peer).name(key), outbox.queue(peer).end(key, self.core.now));
-        let attempts = delivery.attempts;
+        let (name, attempts) = (outbox.queue(peer).name(key), delivery.attempts);
         let error = error.map(|error| {
             if error.code.is_definite() && scope != Some(Scope::All) && delivery.unrefused > 0 {
                 CallError::Indeterminate { error, attempts }
@@ -201,7 +204,9 @@ impl Core {
             let text = format!("{peer:?} cannot read a delivery of {:?}: {error}", excerpt(&kind));
             log_failure(
                 Level::Warn,
-                format_args!("{text}; it is tried again, and the later ones wait for it"),
+                format_args!(
+                    "{text}; it is tried again, and the later ones wait for it; this is logged once a minute"
+                ),
             );
         }
     }
