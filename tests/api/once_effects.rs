@@ -272,3 +272,27 @@ fn no_late_copy_runs_after_a_thousand_starts_of_its_sender() {
         assert!((30..=52).contains(&whole), "{whole} starts have responses of 20 kB");
     }
 }
+
+#[test]
+fn a_held_delivery_stays_held_as_an_exception_to_the_floor() {
+    let mut cluster = start();
+    for name in ["d7.1.0.01", "d7.5.0.00.0.1.4"] {
+        assert_eq!(attempt(&mut cluster, "record", name)["type"], "held");
+    }
+    attempt(&mut cluster, "record", "d7.0.0.0");
+    assert_eq!(
+        (runs(&cluster, "record"), cluster.node::<Receiver>("n1").counters().duplicates_answered),
+        (2, 0)
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_full_receiver_holds_the_first_deliveries() {
+    let (mut cluster, text) = (start(), "x".repeat(1 << 20));
+    for number in (0..=40).rev() {
+        let name = format!("d7.{number}.0.0{number}");
+        cluster.receive("n2", json!({"type": "record", "text": text, "msg_id": number, "$once": name}));
+    }
+    assert_eq!(runs(&cluster, "record"), 1 + 31);
+}

@@ -93,6 +93,7 @@ impl Core {
         let run = Run { series, number: name.call.number, msg_id: msg_id.as_u64().unwrap_or(u64::MAX) };
         let admission = self.look_up(run, &name);
 
+        let is_duplicate = !matches!(admission, Admission::Hold);
         let writer = &mut self.writer;
         let calls = &mut writer.received.all[series];
         let (response, scope) = match admission {
@@ -119,8 +120,10 @@ impl Core {
         writer.start_with_members(out, src, &type_among(&response), &response);
         Scope::write(scope, out.line());
         writer.end(out, msg_id.as_str().as_bytes());
-        writer.counters.duplicates_answered += 1;
-        writer.metrics.count_response(&body.kind);
+        if is_duplicate {
+            writer.counters.duplicates_answered += 1;
+            writer.metrics.count_response(&body.kind);
+        }
         Named::Seen(run)
     }
 

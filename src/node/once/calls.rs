@@ -72,7 +72,10 @@ impl Calls {
             }
         }
         self.floor = self.floor.max(name.floor);
-        while let Some((&ended, _)) = self.held.first_key_value().filter(|(first, _)| **first < name.floor) {
+        while let Some((&ended, _)) = self.held.first_key_value()
+            && ended < name.floor
+            && self.entries.get(ended).is_none()
+        {
             self.take_held(ended);
         }
     }
@@ -90,12 +93,13 @@ impl Calls {
         }
     }
 
-    /// Holds an attempt, up to the largest window of a sender. Beyond that, the delivery waits for its next attempt.
+    /// Holds an attempt. Beyond the largest window of a sender, the last deliveries wait for their next attempts instead.
     pub(super) fn hold(&mut self, name: AttemptName, body: OwnedBody) {
         self.take_held(name.call.number);
-        if self.held_cost < SIZE_MAX {
-            self.held_cost += cost(body.len());
-            self.held.insert(name.call.number, (name, body));
+        self.held_cost += cost(body.len());
+        self.held.insert(name.call.number, (name, body));
+        while let Some((&last, _)) = self.held.last_key_value().filter(|_| self.held_cost > SIZE_MAX) {
+            self.take_held(last);
         }
     }
 

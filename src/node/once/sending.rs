@@ -122,17 +122,14 @@ impl<H: Handler> Context<'_, H> {
             let delivery = queue.waiting.get_mut(&attempt.key).expect("it has an attempt");
             delivery.unrefused = delivery.unrefused.saturating_sub(error.code.is_definite().into());
         }
-        match step {
-            Some(step) => {
-                queue.pause(msg_id, attempt, step, core.now, link);
-                if let Some(error) = error.filter(|_| step == Step::Unstarted) {
-                    core.warn_of_unreadable(&reply.src, attempt.key, &error);
-                }
+        if let Some(step) = step {
+            queue.pause(msg_id, attempt, step, core.now, link);
+            if let Some(error) = error.filter(|_| step == Step::Unstarted) {
+                core.warn_of_unreadable(&reply.src, attempt.key, &error);
             }
-            None => {
-                let delivery = queue.end(attempt.key, core.now, link);
-                self.end_delivery(handler, &reply.src, attempt.key, delivery, error, scope);
-            }
+        } else {
+            let delivery = queue.end(attempt.key, core.now, link);
+            self.end_delivery(handler, &reply.src, attempt.key, delivery, error, scope);
         }
         self.send_deliveries(peer);
         Some(())
