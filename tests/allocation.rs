@@ -567,11 +567,12 @@ fn memory_and_log_grow_only_with_the_calls_that_are_open() {
     for (first, kind) in [("calls", "calls"), ("deliveries", "deliveries"), ("stay open", "calls")] {
         let (mut n1, mut n2) = (Durable::new("n1"), Durable::new("n2"));
         let mut round = |kind: &str| {
-            let requests =
+            let mut requests =
                 n1.handle(format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"{kind}"}}}}"#).as_bytes());
-            let responses = n2.handle(&requests);
-            if !responses.is_empty() {
-                n1.handle(&responses);
+            // Responses let the deliveries beyond the window leave.
+            while !requests.is_empty() {
+                let responses = n2.handle(&requests);
+                requests = if responses.is_empty() { responses } else { n1.handle(&responses) };
             }
             (LIVE.get(), n1.log_bytes + n2.log_bytes)
         };
