@@ -2,7 +2,7 @@
 //!
 //! **The receiver.** Each attempt has the [name](crate::rpc::name) of its call. [`admission`] looks that name up in
 //! [`received`], which has the [`calls`] of each start of a sender. [`ending`] stores the response, and a further attempt gets
-//! it. A handler runs again only if it has had no effect of its own, which [`waiting`] observes.
+//! it. A [`waiting`] handler runs again only if it has had no [`effects`] of its own.
 //!
 //! **The sender** keeps each [`delivery`] in its [`outbox`] until the receiver has responded. The [`queue`] of a peer chooses
 //! the next attempt, and [`sending`] sends it.
@@ -13,6 +13,7 @@
 pub(super) mod admission;
 mod calls;
 pub(super) mod delivery;
+mod effects;
 mod ending;
 pub(super) mod failed;
 pub(super) mod journal;

@@ -35,7 +35,7 @@ fn entries_and_deliveries_survive_snapshots_and_restarts() {
     let last = bank(&data, &[debit(1), credit, audit]);
     let of_type = |kind: &str| last.iter().find(|body| body["type"] == kind).unwrap();
     // The same call, but not its first attempt.
-    let resumed = first[0]["$once"].as_str().unwrap().replace(".0.0.0", ".0.1.0");
+    let resumed = first[0]["$once"].as_str().unwrap().replace(".0.0.0", ".0.01.0");
     assert_eq!(of_type("credit")["$once"], resumed);
     assert_eq!([&of_type("transfer_ok")["in_reply_to"], &of_type("delivered")["in_reply_to"]], [1, 8]);
     assert_eq!(of_type("audit_ok")["changes"], json!([-3, 0, 1, 0, 0, 0, 0, 0]));
